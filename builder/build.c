@@ -66,7 +66,7 @@ int build_new(struct builder *builder, const struct build_options *options, stru
 	};
 	rc = platforms_normalize(&b->request.platforms, e);
 	if (rc == 0)
-		rc = build_lease_open(builder->cache, &b->job.lease, e);
+		rc = cache_handle_open(builder->cache, &b->job.handle, e);
 	if (rc < 0) {
 		build_free(b);
 		return rc;
@@ -81,8 +81,8 @@ void build_free(struct build *b)
 		return;
 	build_result_done(&b->result);
 	solve_failure_done(&b->failure);
-	if (b->job.lease)
-		build_lease_close(b->job.lease);
+	if (b->job.handle)
+		cache_handle_close(b->job.handle);
 	cancel_unwatch(&b->client_gone);
 	cancel_unwatch(&b->daemon_stops);
 	cancel_done(&b->cancel);

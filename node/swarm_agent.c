@@ -10,7 +10,7 @@
 
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
-#include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_proxy.h"
@@ -193,7 +193,8 @@ static void agent_on_connected(void *arg, bool connected)
 	s->agent->connected = connected;
 	swarm_call_connected(s, connected);
 	worker_connected(s->worker, connected);
-	engine_leases_session(s->config.engine, LEASE_SESSION_NONE); /* until the welcome message */
+	/* The welcome message says whether the manager supports registrations. */
+	engine_registrations_session(s->config.engine, REGISTRATION_SESSION_NONE);
 	if (!connected) /* the next session requests measurements again */
 		measurer_set(s->agent->measurer, &(struct session_measure){0});
 	if (connected && s->state.role == ROLE_WORKER)
@@ -235,8 +236,9 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	}
 	if (s->state.role == ROLE_WORKER || (s->manager && w->managers.n > 1))
 		swarm_clone_accepted(s);
-	engine_leases_session(s->config.engine,
-			      w->leases ? LEASE_SESSION_OPEN : LEASE_SESSION_TOO_OLD);
+	engine_registrations_session(s->config.engine, w->registrations
+							       ? REGISTRATION_SESSION_OPEN
+							       : REGISTRATION_SESSION_TOO_OLD);
 	swarm_role_reported(s, w->spec.role, w->raft_id);
 	swarm_cert_welcomed(s, w);
 }
@@ -348,14 +350,14 @@ static void on_usage_reported(void *arg, struct usage_report *report)
 	table_done(&node_findings_table, &report->findings);
 }
 
-static void on_leases(void *arg, const struct lease_list *l)
+static void on_registrations(void *arg, const struct registration_list *l)
 {
-	engine_leases_update(((struct swarm *)arg)->config.engine, l);
+	engine_registrations_update(((struct swarm *)arg)->config.engine, l);
 }
 
-static void on_lease_requests(void *arg, const struct lease_requests *w)
+static void on_registration_requests(void *arg, const struct registration_requests *w)
 {
-	session_client_leases(((struct swarm *)arg)->session, w);
+	session_client_registrations(((struct swarm *)arg)->session, w);
 }
 
 static void on_share_order(void *arg, const struct share_order *o)
@@ -472,7 +474,7 @@ static const struct session_client_ops session_ops = {
 	.usage = on_usage_requested,
 	.share = on_share_order,
 	.volumes = on_volume_orders,
-	.leases = on_leases,
+	.registrations = on_registrations,
 	.trace = on_trace_note,
 	.refused = on_refused,
 };
@@ -509,7 +511,7 @@ void swarm_agent_forget(struct swarm *s)
 		runner_engine_free(TAKE_PTR(s->agent->runner));
 	engine_proxy_stop(s->config.engine);
 	engine_mover_orders(s->config.engine, NULL);
-	engine_leases_end(s->config.engine);
+	engine_registrations_end(s->config.engine);
 	for (size_t i = 0; i < n; i++)
 		engine_overlay_gone(s->config.engine, all[i]->id);
 	engine_overlay_gone(s->config.engine, SESSION_MESH);
@@ -586,7 +588,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->agent->refused = ERR_INIT;
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
-	engine_leases_attach(s->config.engine, on_lease_requests, s);
+	engine_registrations_attach(s->config.engine, on_registration_requests, s);
 	engine_encryption_attach(s->config.engine, on_host_changed, s);
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
@@ -605,7 +607,7 @@ void swarm_agent_detach(struct swarm *s)
 {
 	struct engine *engine = s->config.engine;
 
-	engine_leases_attach(engine, NULL, NULL);
+	engine_registrations_attach(engine, NULL, NULL);
 	engine_encryption_detach(engine);
 	engine_volume_drivers_watch(engine, NULL, NULL);
 	engine_proxy_watch(engine, NULL, NULL);

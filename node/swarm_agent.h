@@ -18,7 +18,9 @@ void swarm_agent_detach(struct swarm *s);
 void swarm_agent_stop(struct swarm *s);
 /* Stops the tasks and the proxy of a node that the swarm no longer accepts. */
 void swarm_agent_drop_work(struct swarm *s);
-/* Removes the leases and overlay networks of a swarm that this node has left, freeing their names.
+/*
+ * Removes the registrations and overlay networks of a swarm that this node has left, freeing their
+ * names.
  */
 void swarm_agent_forget(struct swarm *s);
 

@@ -2,14 +2,14 @@
  * Finding a better node for a running task.
  *
  * This evaluates each node that runs the service, using the same tree and ranking as place.c. A
- * move must be a strict improvement, so that rebalancing terminates: afterwards, the destination
- * must still have fewer tasks than the source had before.
+ * relocation must be a strict improvement, so that rebalancing terminates: afterwards, the
+ * destination must still have fewer tasks than the source had before.
  */
 #include "scheduler/placing.h"
 
 #include <stdlib.h>
 
-/* The benefit of moving one task off a node. */
+/* The benefit of relocating one of a node's tasks. */
 struct gain {
 	size_t level;  /* preference level, from 0; then the node's service count; then its total */
 	uint64_t gap;  /* how many more tasks the source has than the destination */
@@ -25,7 +25,7 @@ static bool node_may_be_source(const struct node *n)
 
 /*
  * Compares the node with the best node of its leaf, by the service's tasks and then by all tasks.
- * Returns false if a move gains nothing.
+ * Returns false if a relocation gains nothing.
  */
 static bool leaf_gain(const struct spread_branch *leaf, size_t level, uint32_t same,
 		      struct gain *ret)
@@ -47,7 +47,7 @@ static bool leaf_gain(const struct spread_branch *leaf, size_t level, uint32_t s
 	return true;
 }
 
-/* Finds the level nearest the root at which a task could move to a less loaded branch. */
+/* Finds the level nearest the root at which a task could be relocated to a less loaded branch. */
 static bool node_gain(struct placing *p, const struct sched_node *from, struct gain *ret)
 {
 	struct spread_branch *leaf = spread_leaf(&p->tree, from->n, 0);
@@ -87,7 +87,7 @@ static int by_gain(const void *pa, const void *pb)
 
 bool scheduler_improve(struct scheduler *s, const struct sched_group *g, int64_t now_ns,
 		       bool (*may_leave)(void *arg, const char *node), void *arg,
-		       struct sched_move *ret)
+		       struct sched_relocation *ret)
 {
 	const struct sched_service *service = sched_service_find(s, g->service);
 	size_t max = service ? service->n_counts : 0, n = 0;
@@ -107,7 +107,7 @@ bool scheduler_improve(struct scheduler *s, const struct sched_group *g, int64_t
 	for (size_t i = 0; i < n && !found; i++) {
 		if (!may_leave(arg, gains[i].from->id))
 			continue;
-		*ret = (struct sched_move){gains[i].from->id, gains[i].to->id};
+		*ret = (struct sched_relocation){gains[i].from->id, gains[i].to->id};
 		found = true;
 	}
 	placing_done(&p);

@@ -101,18 +101,18 @@ const char *scheduler_refusal(const struct scheduler *s);
 /* Returns true if constraints and platforms allow the node, ignoring its state and resources. */
 bool scheduler_allows(const struct task_spec *spec, const struct node *n);
 
-struct sched_move {
+struct sched_relocation {
 	const char *from, *to; /* node IDs, valid until the nodes change */
 };
 /*
- * Finds the single move that most improves the spread of the group's tasks. The criteria are those
- * of placement: preference branches, then the service's tasks per node, then all tasks per node.
- * `may_leave` is called for candidate source nodes, best first, and returns true if the node has a
- * movable task. Returns false if no move is an improvement.
+ * Finds the single relocation that most improves the spread of the group's tasks. The criteria are
+ * those of placement: preference branches, then the service's tasks per node, then all tasks per
+ * node. `may_leave` is called for candidate source nodes, best first, and returns true if the node
+ * has a task that may leave. Returns false if no relocation is an improvement.
  */
 bool scheduler_improve(struct scheduler *s, const struct sched_group *g, int64_t now_ns,
 		       bool (*may_leave)(void *arg, const char *node), void *arg,
-		       struct sched_move *ret);
+		       struct sched_relocation *ret);
 
 /*
  * Returns the generic resources assigned to task `i` of the last scheduler_place() or

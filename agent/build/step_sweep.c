@@ -18,7 +18,7 @@ struct steps_sweep {
 };
 
 /* The shim of a step kills it when the daemon dies, but the shim may have been killed too. */
-static int steps_remove_leftover(const char *path, struct err *e)
+static int steps_remove_stale(const char *path, struct err *e)
 {
 	auto_free char *config = xasprintf("%s/config.json", path);
 
@@ -34,7 +34,7 @@ static void steps_sweep_run(struct job *j)
 	STRS_EACH (path, &container_of(j, struct steps_sweep, job)->paths) {
 		struct err e = ERR_INIT;
 
-		if (steps_remove_leftover(path, &e) < 0)
+		if (steps_remove_stale(path, &e) < 0)
 			log_warn("cannot remove the leftover build step in %s: %s", path,
 				 err_text(&e));
 	}

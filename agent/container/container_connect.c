@@ -8,7 +8,7 @@
 
 #include "agent/container/state/container_op.h"
 #include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_parts.h"
 #include "agent/engine/engine_running.h"
 #include "agent/network/network.h"
@@ -193,7 +193,7 @@ void engine_container_follow(struct engine *e, struct container *c)
 		op_queue(c->live, &rewire_new(rewire_again, NULL)->op, NULL, NULL);
 }
 
-void engine_leases_end(struct engine *e)
+void engine_registrations_end(struct engine *e)
 {
 	size_t n;
 	auto_free struct container **all = engine_running_containers(e, &n);

@@ -3,7 +3,7 @@
  *
  * A marker file exists in the container's directory from before anything else is created until its
  * record is durable. The file lists the container's anonymous volumes. Only marked directories are
- * ever removed as leftovers, so that losing the database does not lose the containers' files.
+ * ever removed after a crash, so that losing the database does not lose the containers' files.
  */
 #include <dirent.h>
 #include <fcntl.h>

@@ -119,9 +119,10 @@ int engine_writers_may_start(const struct engine *engine, const struct container
 	const struct writers_lease *lease = writers_lease_of(engine, c);
 
 	LIST_EACH (m, &c->mounts)
-		if (engine->writers_doubt && c->task && m->rw && container_mount_is_local_volume(m))
+		if (engine->writers_refusal && c->task && m->rw &&
+		    container_mount_is_local_volume(m))
 			return err_set(e, -ENOLCK, "cannot start container %s: %s", c->name,
-				       engine->writers_doubt);
+				       engine->writers_refusal);
 	if (engine->gates && engine->gates->host_stopping)
 		return err_set(e, -ESHUTDOWN,
 			       "cannot start container %s: the host is shutting down", c->name);
@@ -156,7 +157,7 @@ static void lease_on_response(void *arg, int status, int exit_code, const struct
 		(void)writer_error(r->c, "pass the lease to", e, &r->lease->err);
 }
 
-static void lease_tell(struct container_live *l, void *arg)
+static void lease_send_deadline(struct container_live *l, void *arg)
 {
 	struct deadline_request *r = xmemdup(&(struct deadline_request){arg, l->c}, sizeof *r);
 	enum container_phase phase = l->c->phase;
@@ -197,7 +198,7 @@ void engine_writers_lease(struct engine *engine, const char *id, const struct st
 			strs_add(&lease->volumes, volume->key);
 	lease->deadline_ms = deadline_ms;
 	lease->err = ERR_INIT;
-	writers_each(engine, &lease->volumes, lease_tell, lease);
+	writers_each(engine, &lease->volumes, lease_send_deadline, lease);
 }
 
 int engine_writers_lease_status(struct engine *engine, const char *id, struct err *e)

@@ -202,7 +202,7 @@ void containers_warn(const struct engine *engine, struct strs *ret)
 				  n - LIMIT_START_WARNINGS);
 }
 
-/* ---- Leftovers from a crash ---- */
+/* ---- Cleaning up after a crash ---- */
 
 static void run_dirs_unknown(const struct engine *engine, struct strs *ret)
 {

@@ -5,7 +5,7 @@
 
 #include "agent/engine/engine_impl.h"
 
-/* Leftovers from a crash. */
+/* What a crash has left behind. */
 struct containers_left {
 	struct strs unknown;    /* runtime directories of unknown containers */
 	struct strs incomplete; /* IDs of containers whose creation was interrupted */
@@ -16,7 +16,7 @@ int containers_open(struct engine *engine, struct err *err);
 /* Finds out what happened to the containers and their execs while the daemon was down. */
 void containers_restore(struct engine *engine);
 void containers_left_find(struct engine *engine, struct containers_left *ret);
-/* Removes the leftovers, on the thread pool. Failures are logged. */
+/* Removes what `left` lists, on the thread pool. Failures are logged. */
 void containers_left_remove(struct engine *engine, const struct containers_left *left);
 void containers_left_done(struct containers_left *left);
 

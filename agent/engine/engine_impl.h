@@ -88,7 +88,7 @@ struct engine {
 	struct mover *mover;
 	struct volume_gates *gates; /* private to agent/container */
 	/* Why no task that writes to a local volume may start, or NULL. The mover sets it. */
-	const char *writers_doubt;
+	const char *writers_refusal;
 	struct disk *disk;
 	struct builds *builds;
 	struct proxy *proxy; /* NULL unless this node runs the proxy */

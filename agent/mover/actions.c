@@ -9,9 +9,9 @@
 #include "agent/mover/lease.h"
 #include "agent/mover/send.h"
 
-const struct errand_action *errand_action_of(uint32_t action)
+const struct activity_action *activity_action_of(uint32_t action)
 {
-	static const struct errand_action *const actions[ORDER_ACTION_MAX] = {
+	static const struct activity_action *const actions[ORDER_ACTION_MAX] = {
 		[ORDER_PREPARE] = &prepare_action,
 
 		[ORDER_RECEIVE] = &receive_action,       [ORDER_SEND_LIVE] = &send_action,

@@ -46,7 +46,7 @@ static void backup_end(struct backup *b)
 {
 	if (!b->w.err.code)
 		str_set(&b->w.x->result.snapshot, b->saved);
-	errand_end(b->w.x, b->w.err.code, &b->w.err);
+	activity_end(b->w.x, b->w.err.code, &b->w.err);
 	free(b->w.dir);
 	free(b->repository_id);
 	free(b->parent);
@@ -138,8 +138,8 @@ static void backup_on_line(void *arg, const char *line)
 	if (id && strlen(id) >= SHORT_ID_LEN && !id[strspn(id, "0123456789abcdef")])
 		str_set(&b->saved, id);
 	progress->bytes = id ? progress->total : MIN_OF((uint64_t)bytes, progress->total);
-	errand_set(b->w.x, ORDER_RUNNING, NULL);
-	errand_report(b->w.x);
+	activity_set(b->w.x, ORDER_RUNNING, NULL);
+	activity_report(b->w.x);
 }
 
 /* restic would skip the file and save a snapshot without it, so it is stopped at once. */
@@ -163,7 +163,7 @@ static void backup_on_error_line(void *arg, const char *line)
 
 static void backup_on_waiting(void *arg, const struct err *why)
 {
-	errand_set(((struct backup *)arg)->w.x, ORDER_RUNNING, why);
+	activity_set(((struct backup *)arg)->w.x, ORDER_RUNNING, why);
 }
 
 static void backup_save(struct backup *b)
@@ -174,7 +174,7 @@ static void backup_save(struct backup *b)
 
 	strs_add(&args, "backup");
 	strs_add(&args, "--json");
-	*LIST_ADD(&args) = xasprintf("--host=%s", errand_context(b->w.x)->cluster);
+	*LIST_ADD(&args) = xasprintf("--host=%s", activity_context(b->w.x)->cluster);
 	*LIST_ADD(&args) = b->parent ? xasprintf("--parent=%s", b->parent) : xstrdup("--force");
 	*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE
 				     "%s," RESTIC_TAG_SLOT "%" PRIu64 "," RESTIC_TAG_HISTORY "%s",
@@ -297,13 +297,13 @@ static void backup_on_command(void *arg, int status, const struct err *e)
 		b->snapshot = snapshot_take(b->w.x, backup_on_snapshot, b);
 }
 
-static void backup_start(struct errand *x)
+static void backup_start(struct activity *x)
 {
-	const struct repository *r = errand_context(x)->repository;
+	const struct repository *r = activity_context(x)->repository;
 	struct backup *b = x->state = xcalloc(1, sizeof *b);
 	struct err e = ERR_INIT;
 
-	b->w = (struct repository_work){.x = x, .dir = errand_copy_dir(x)};
+	b->w = (struct repository_work){.x = x, .dir = activity_copy_dir(x)};
 	b->repository_id = xstrdup(r ? r->id : NULL);
 	if (!b->repository_id)
 		(void)err_set(&e, -ENOENT,
@@ -320,7 +320,7 @@ static void backup_start(struct errand *x)
 		backup_on_command(b, e.code, &e);
 }
 
-static void backup_stop(struct errand *x)
+static void backup_stop(struct activity *x)
 {
 	struct backup *b = x->state;
 
@@ -333,4 +333,4 @@ static void backup_stop(struct errand *x)
 		snapshot_cancel(b->snapshot);
 }
 
-const struct errand_action backup_action = {.start = backup_start, .stop = backup_stop};
+const struct activity_action backup_action = {.start = backup_start, .stop = backup_stop};

@@ -4,13 +4,13 @@
 #pragma once
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/errand.h"
+#include "agent/mover/activity.h"
 
-extern const struct errand_action backup_action, fetch_action;
+extern const struct activity_action backup_action, fetch_action;
 
 /* What both actions' states begin with. One of its job and its restic runs at a time. */
 struct repository_work {
-	struct errand *x;
+	struct activity *x;
 	char *dir; /* of the copy */
 	struct job job;
 	struct restic *restic;
@@ -21,7 +21,7 @@ struct repository_work {
 static inline void repository_work_run(struct repository_work *w, struct restic_command *c)
 {
 	static const struct repository none;
-	const struct repository *r = errand_context(w->x)->repository;
+	const struct repository *r = activity_context(w->x)->repository;
 
 	c->repository = r ? r : &none;
 	c->arg = w;

@@ -91,16 +91,16 @@ static void command_on_started(void *arg, int status, const struct err *e)
 		command_end(c, status, "cannot be started");
 }
 
-static struct container *task_find(const struct errand *x)
+static struct container *task_find(const struct activity *x)
 {
 	for (struct container_entry *at = x->engine->running; at; at = at->next)
-		if (errand_is_for(x, at->c))
+		if (activity_is_for(x, at->c))
 			return at->c;
 	return NULL;
 }
 
-int backup_command_start(struct errand *x, engine_done done, void *arg, struct backup_command **ret,
-			 struct err *e)
+int backup_command_start(struct activity *x, engine_done done, void *arg,
+			 struct backup_command **ret, struct err *e)
 {
 	static const struct engine_attach_ops ops = {.output = command_on_output,
 						     .end = command_on_end};

@@ -12,7 +12,7 @@
 #include "base/str.h"
 
 struct copy_kept {
-	struct errand *x;
+	struct activity *x;
 	char *dir; /* of the copy */
 	struct job job;
 	struct cancel cancel;
@@ -50,20 +50,20 @@ static void copy_kept_done(struct job *j)
 	STRS_EACH (name, &k->claimed)
 		volume_claims_transferred(k->x->engine->volumes, name, VOLUME_EXPORT);
 	k->x->result.progress.bytes = k->x->result.progress.total = k->bytes;
-	errand_end(k->x, j->status, &j->err);
+	activity_end(k->x, j->status, &j->err);
 	strs_done(&k->claimed);
 	cancel_done(&k->cancel);
 	free(k->dir);
 }
 
-static void copy_kept_start(struct errand *x)
+static void copy_kept_start(struct activity *x)
 {
 	struct copy_kept *k = x->state = xmalloc(sizeof *k);
 	struct job *j = &k->job;
 	struct strmap sources = {0};
 
 	*k = (struct copy_kept){.x = x,
-				.dir = errand_copy_dir(x),
+				.dir = activity_copy_dir(x),
 				.job = {.run = copy_kept_run, .done = copy_kept_done}};
 	cancel_init(&k->cancel);
 	j->status = kept_sources(&x->order, &sources, &j->err);
@@ -76,9 +76,9 @@ static void copy_kept_start(struct errand *x)
 		engine_job_start(x->engine, j, JOB_THREAD);
 }
 
-static void copy_kept_stop(struct errand *x)
+static void copy_kept_stop(struct activity *x)
 {
 	cancel_signal(&((struct copy_kept *)x->state)->cancel);
 }
 
-const struct errand_action copy_kept_action = {.start = copy_kept_start, .stop = copy_kept_stop};
+const struct activity_action copy_kept_action = {.start = copy_kept_start, .stop = copy_kept_stop};

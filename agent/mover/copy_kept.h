@@ -3,6 +3,6 @@
  */
 #pragma once
 
-#include "agent/mover/errand.h"
+#include "agent/mover/activity.h"
 
-extern const struct errand_action copy_kept_action;
+extern const struct activity_action copy_kept_action;

@@ -106,7 +106,7 @@ static void fetch_on_closed(uv_handle_t *handle)
 	struct volume_progress *progress = &f->w.x->result.progress;
 
 	progress->bytes = f->w.job.status == 0 ? progress->total : 0;
-	errand_end(f->w.x, f->w.job.status, &f->w.job.err);
+	activity_end(f->w.x, f->w.job.status, &f->w.job.err);
 	cancel_done(&f->cancel);
 	fd_close_at(&f->scratch_fd);
 	free(f->scratch);
@@ -119,7 +119,7 @@ static void fetch_on_finished(struct job *j)
 	uv_close((uv_handle_t *)&container_of(j, struct fetch, w.job)->timer, fetch_on_closed);
 }
 
-/* Ends a step. Returns true if the next may start, and otherwise finishes the errand. */
+/* Ends a step. Returns true if the next may start, and otherwise finishes the activity. */
 static bool fetch_advances(struct fetch *f, int status, const struct err *e, bool last)
 {
 	f->w.restic = NULL;
@@ -162,7 +162,7 @@ static void fetch_on_timer(uv_timer_t *timer)
 
 	progress->bytes =
 		MIN_OF(f->free_bytes - MIN_OF(f->free_bytes, free_bytes(f)), progress->total);
-	errand_report(f->w.x);
+	activity_report(f->w.x);
 	(void)repository_work_fails(&f->w, space_check(f, 0, &e), &e);
 }
 
@@ -270,12 +270,12 @@ static void fetch_on_prepared(struct job *j)
 		fetch_query(f, "snapshots", fetch_on_listed);
 }
 
-static void fetch_start(struct errand *x)
+static void fetch_start(struct activity *x)
 {
 	struct fetch *f = x->state = xcalloc(1, sizeof *f);
 
 	f->w = (struct repository_work){.x = x,
-					.dir = errand_copy_dir(x),
+					.dir = activity_copy_dir(x),
 					.job = {.run = fetch_prepare, .done = fetch_on_prepared}};
 	f->scratch = xasprintf("%s/" SCRATCH, f->w.dir);
 	f->scratch_fd = -1;
@@ -284,7 +284,7 @@ static void fetch_start(struct errand *x)
 	engine_job_start(x->engine, &f->w.job, JOB_THREAD);
 }
 
-static void fetch_stop(struct errand *x)
+static void fetch_stop(struct activity *x)
 {
 	struct fetch *f = x->state;
 
@@ -292,4 +292,4 @@ static void fetch_stop(struct errand *x)
 	(void)repository_work_fails(&f->w, -ECANCELED, NULL);
 }
 
-const struct errand_action fetch_action = {.start = fetch_start, .stop = fetch_stop};
+const struct activity_action fetch_action = {.start = fetch_start, .stop = fetch_stop};

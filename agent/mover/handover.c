@@ -2,7 +2,7 @@
  * ORDER_PREPARE, ORDER_INSTALL, ORDER_RETIRE, ORDER_DISCARD and ORDER_EXPIRE. See handover.h.
  *
  * Each makes *attempts*. An attempt begins on the loop, does its work on a thread, and then ends
- * the errand or schedules the next attempt.
+ * the activity or schedules the next attempt.
  */
 #include "agent/mover/handover.h"
 
@@ -29,7 +29,7 @@
 #define RECHECK_MS 60000 /* between the attempts of ORDER_PREPARE */
 
 struct handover {
-	struct errand *x;
+	struct activity *x;
 	char *dir; /* of the copy, or NULL */
 	uv_timer_t timer;
 	uv_timer_cb attempt;
@@ -75,14 +75,14 @@ static void handover_closed(uv_handle_t *timer)
 	if (!h->unfinished) /* otherwise only the next daemon may use the volumes */
 		claims_release(h);
 	image_hold_release(h->x->engine->images, &h->hold);
-	errand_end(h->x, h->job.status, &h->job.err);
+	activity_end(h->x, h->job.status, &h->job.err);
 	strs_done(&h->claimed);
 	strs_done(&h->kept);
 	free(h->dir);
 	free(h);
 }
 
-/* Ends the errand with the job's status. */
+/* Ends the activity with the job's status. */
 static void handover_end(struct handover *h)
 {
 	h->working = true;
@@ -100,7 +100,7 @@ static void handover_again(struct handover *h, enum volume_outcome outcome, uint
 	}
 	if (!h->unfinished)
 		claims_release(h);
-	errand_set(h->x, outcome, &h->job.err);
+	activity_set(h->x, outcome, &h->job.err);
 	h->job.err = ERR_INIT;
 	(void)uv_timer_start(&h->timer, h->attempt, ms, 0);
 }
@@ -113,19 +113,19 @@ static void handover_work(struct handover *h, void (*run)(struct job *j),
 	engine_job_start(h->x->engine, &h->job, JOB_THREAD);
 }
 
-static void handover_start(struct errand *x, uv_timer_cb attempt)
+static void handover_start(struct activity *x, uv_timer_cb attempt)
 {
 	struct handover *h = x->state = xcalloc(1, sizeof *h);
 
 	h->x = x;
-	h->dir = x->order.copy ? errand_copy_dir(x) : NULL;
+	h->dir = x->order.copy ? activity_copy_dir(x) : NULL;
 	(void)uv_timer_init(x->engine->config.loop, &h->timer);
 	h->timer.data = h;
 	h->attempt = attempt;
 	(void)uv_timer_start(&h->timer, attempt, 0, 0);
 }
 
-static void handover_stop(struct errand *x)
+static void handover_stop(struct activity *x)
 {
 	struct handover *h = x->state;
 
@@ -136,7 +136,7 @@ static void handover_stop(struct errand *x)
 		handover_again(h, ORDER_RUNNING, 0);
 }
 
-/* Ends the errand after a success, and retries after an error. */
+/* Ends the activity after a success, and retries after an error. */
 static void handover_persist(struct job *j)
 {
 	if (j->status < 0)
@@ -204,7 +204,7 @@ static void prepare_image_get(struct handover *h)
 
 static void prepare_run(struct job *j)
 {
-	const struct errand *x = handover_of(j)->x;
+	const struct activity *x = handover_of(j)->x;
 	const struct template *t;
 
 	j->status = installation_check(x->engine, &x->order, &j->err);
@@ -225,12 +225,12 @@ static void prepare_attempt(uv_timer_t *timer)
 	handover_work(timer->data, prepare_run, prepare_checked);
 }
 
-static void prepare_start(struct errand *x)
+static void prepare_start(struct activity *x)
 {
 	handover_start(x, prepare_attempt);
 }
 
-const struct errand_action prepare_action = {
+const struct activity_action prepare_action = {
 	.start = prepare_start, .stop = handover_stop, .standing = true};
 
 /* ---- ORDER_INSTALL ---- */
@@ -256,7 +256,7 @@ static int install_claim(struct handover *h, struct err *e)
 static void install_run(struct job *j)
 {
 	struct handover *h = handover_of(j);
-	const struct errand *x = h->x;
+	const struct activity *x = h->x;
 
 	if (h->claimed.n < x->order.volumes.n && installation_is_done(h->dir, NULL) == 0) {
 		j->err = h->busy;
@@ -309,12 +309,12 @@ static void install_attempt(uv_timer_t *timer)
 	}
 }
 
-static void install_start(struct errand *x)
+static void install_start(struct activity *x)
 {
 	handover_start(x, install_attempt);
 }
 
-const struct errand_action install_action = {
+const struct activity_action install_action = {
 	.start = install_start, .stop = handover_stop, .durable = true};
 
 /* ---- ORDER_RETIRE ---- */
@@ -329,7 +329,7 @@ static int retire_claim(struct handover *h, struct err *e)
 		STRS_EACH (id, &users) {
 			const struct container *c = container_by_id(h->x->engine, id);
 
-			if (errand_is_for_group(h->x, c))
+			if (activity_is_for_group(h->x, c))
 				return err_set(e, -EBUSY, "waiting for container %s to stop",
 					       c->name);
 		}
@@ -382,12 +382,12 @@ static void retire_attempt(uv_timer_t *timer)
 		handover_work(h, retire_run, retire_done);
 }
 
-static void retire_start(struct errand *x)
+static void retire_start(struct activity *x)
 {
 	handover_start(x, retire_attempt);
 }
 
-const struct errand_action retire_action = {.start = retire_start, .stop = handover_stop};
+const struct activity_action retire_action = {.start = retire_start, .stop = handover_stop};
 
 /* ---- ORDER_DISCARD ---- */
 
@@ -403,12 +403,12 @@ static void discard_attempt(uv_timer_t *timer)
 	handover_work(timer->data, discard_run, handover_persist);
 }
 
-static void discard_start(struct errand *x)
+static void discard_start(struct activity *x)
 {
 	handover_start(x, discard_attempt);
 }
 
-const struct errand_action discard_action = {.start = discard_start, .stop = handover_stop};
+const struct activity_action discard_action = {.start = discard_start, .stop = handover_stop};
 
 /* ---- ORDER_EXPIRE ---- */
 
@@ -422,7 +422,7 @@ static bool container_is_foreign(const struct container *c, const char *mark)
 }
 
 /* A volume that a move or restore has set aside stays, and so does one of a foreign container. */
-static bool volume_has_expired(const struct errand *x, const struct volume *v)
+static bool volume_has_expired(const struct activity *x, const struct volume *v)
 {
 	auto_free char *prefix = xasprintf("%s_", str_or_empty(x->order.stack));
 	CLEANUP(strs_done) struct strs users = {0};
@@ -494,9 +494,9 @@ static void expire_attempt(uv_timer_t *timer)
 	engine_volumes(h->x->engine, expire_listed, h);
 }
 
-static void expire_start(struct errand *x)
+static void expire_start(struct activity *x)
 {
 	handover_start(x, expire_attempt);
 }
 
-const struct errand_action expire_action = {.start = expire_start, .stop = handover_stop};
+const struct activity_action expire_action = {.start = expire_start, .stop = handover_stop};

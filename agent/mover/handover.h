@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/mover/errand.h"
+#include "agent/mover/activity.h"
 
-extern const struct errand_action prepare_action, install_action, retire_action, discard_action,
+extern const struct activity_action prepare_action, install_action, retire_action, discard_action,
 	expire_action;

@@ -13,7 +13,7 @@
 #define SAVE_POLL_MS 10
 
 struct granter {
-	struct errand *errand;
+	struct activity *activity;
 	struct stream *stream; /* or NULL */
 	uv_timer_t timer;      /* until the lease has lapsed */
 	bool announced;        /* the holder has announced its shutdown on this stream */
@@ -21,7 +21,7 @@ struct granter {
 };
 
 /* Returns the time that remains of `known_ms` after the latest grant, or of `unknown_ms`. */
-static uint64_t grant_remaining_ms(const struct errand *x, const char *id, uint64_t known_ms,
+static uint64_t grant_remaining_ms(const struct activity *x, const char *id, uint64_t known_ms,
 				   uint64_t unknown_ms)
 {
 	struct mover_state *m = x->engine->mover->state;
@@ -32,28 +32,28 @@ static uint64_t grant_remaining_ms(const struct errand *x, const char *id, uint6
 	return end > now ? end - now : 0;
 }
 
-uint64_t lease_remaining_ms(const struct errand *x)
+uint64_t lease_remaining_ms(const struct activity *x)
 {
 	return x->order.lease ? grant_remaining_ms(x, x->order.lease, SAFE_MS, SAFE_MS) : 0;
 }
 
-bool lease_shutdown_raise(struct errand *x, enum lease_shutdown shutdown)
+bool lease_shutdown_raise(struct activity *x, enum lease_shutdown shutdown)
 {
 	if (x->result.shutdown >= shutdown)
 		return false;
 	x->result.shutdown = shutdown;
-	errand_save(x);
+	activity_save(x);
 	return true;
 }
 
 /* Responds to a request. A grant also tells the holder that its announcement is on disk. */
 static void request_answer(struct granter *g)
 {
-	struct errand *x = g->errand;
+	struct activity *x = g->activity;
 	bool refused =
 		x->result.shutdown == LEASE_RETURNED || (x->result.shutdown && !g->announced);
 
-	if (!refused && g->announced && !errand_is_saved(x) && !errand_save_error(x))
+	if (!refused && g->announced && !activity_is_saved(x) && !activity_save_error(x))
 		return;
 	g->requested = false;
 	if (refused)
@@ -65,7 +65,7 @@ static void request_answer(struct granter *g)
 static void granter_step(uv_timer_t *timer)
 {
 	struct granter *g = container_of(timer, struct granter, timer);
-	struct errand *x = g->errand;
+	struct activity *x = g->activity;
 	uint64_t left_ms;
 	bool lapsed;
 
@@ -82,12 +82,12 @@ static void granter_step(uv_timer_t *timer)
 		return;
 	x->result.lapsed = lapsed;
 	x->result.outcome = ORDER_SUCCEEDED;
-	errand_report(x);
+	activity_report(x);
 }
 
 static void granter_shutdown_note(struct granter *g, enum lease_shutdown shutdown)
 {
-	struct errand *x = g->errand;
+	struct activity *x = g->activity;
 
 	if (!lease_shutdown_raise(x, shutdown))
 		return;
@@ -95,11 +95,11 @@ static void granter_shutdown_note(struct granter *g, enum lease_shutdown shutdow
 		*MAP_PUT(&x->engine->mover->state->granted_ms, x->order.id) =
 			clock_boot_ms() - SAFE_MS;
 	x->result.outcome = ORDER_SUCCEEDED;
-	errand_report(x);
+	activity_report(x);
 	granter_step(&g->timer);
 }
 
-void lease_grant_shutdown(struct errand *x)
+void lease_grant_shutdown(struct activity *x)
 {
 	granter_shutdown_note(x->state, LEASE_STANDBY_SHUTDOWN);
 }
@@ -127,7 +127,7 @@ static void granter_on_closed(struct stream *s, const struct err *why, void *dat
 	g->requested = false;
 }
 
-static void granter_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
+static void granter_accept(struct activity *x, struct stream *s, const struct volume_order *theirs)
 {
 	static const struct stream_ops ops = {.recv = granter_recv, .closed = granter_on_closed};
 	struct granter *g = x->state;
@@ -139,7 +139,7 @@ static void granter_accept(struct errand *x, struct stream *s, const struct volu
 	stream_start(s, &ops, g);
 }
 
-static void granter_start(struct errand *x)
+static void granter_start(struct activity *x)
 {
 	struct mover_state *m = x->engine->mover->state;
 	struct granter *g = x->state = xcalloc(1, sizeof *g);
@@ -153,10 +153,10 @@ static void granter_start(struct errand *x)
 			free(grant->key);
 	}
 	m->granted_ms.n = kept;
-	g->errand = x;
+	g->activity = x;
 	(void)uv_timer_init(x->engine->config.loop, &g->timer);
 	granter_step(&g->timer);
-	errand_report(x); /* a restarted only manager waits for that */
+	activity_report(x); /* a restarted only manager waits for that */
 }
 
 static void granter_free(uv_handle_t *timer)
@@ -164,19 +164,19 @@ static void granter_free(uv_handle_t *timer)
 	free(container_of((uv_timer_t *)timer, struct granter, timer));
 }
 
-static void granter_stop(struct errand *x)
+static void granter_stop(struct activity *x)
 {
 	struct granter *g = x->state;
 
 	if (g->stream)
 		stream_leave(g->stream, -ESHUTDOWN, "the standby has stopped granting the lease");
 	uv_close((uv_handle_t *)&g->timer, granter_free);
-	errand_end(x, 0, NULL);
+	activity_end(x, 0, NULL);
 }
 
-const struct errand_action lease_grant_action = {.start = granter_start,
-						 .stop = granter_stop,
-						 .accept = granter_accept,
-						 .standing = true,
-						 .resumes = true,
-						 .lease = true};
+const struct activity_action lease_grant_action = {.start = granter_start,
+						   .stop = granter_stop,
+						   .accept = granter_accept,
+						   .standing = true,
+						   .resumes = true,
+						   .lease = true};

@@ -23,7 +23,7 @@
 #define REASON_MS 60000  /* between two reasons for one failure; each costs a Raft write */
 
 struct holder {
-	struct errand *errand;
+	struct activity *activity;
 	uv_timer_t timer;
 	struct stream *stream; /* or NULL */
 	bool awaits_grant;
@@ -40,7 +40,7 @@ struct holder {
 
 static void holder_renew(const struct holder *h)
 {
-	const struct errand *x = h->errand;
+	const struct activity *x = h->activity;
 
 	engine_writers_lease(x->engine, x->order.id, &x->order.volumes,
 			     h->granted_ms ? h->granted_ms + LIMIT_WRITER_LEASE_MS : 0);
@@ -49,7 +49,7 @@ static void holder_renew(const struct holder *h)
 static void holder_recv(struct stream *s, const struct frame_view *f, void *data)
 {
 	struct holder *h = data;
-	struct errand *x = h->errand;
+	struct activity *x = h->activity;
 
 	if (f->type != LEASE_FRAME_GRANT || !h->awaits_grant)
 		return;
@@ -57,11 +57,11 @@ static void holder_recv(struct stream *s, const struct frame_view *f, void *data
 	h->granted_ms = h->requested_ms;
 	h->why = ERR_INIT;
 	h->reason_due_ms = 0;
-	if (x->binding == ERRAND_BOUND)
+	if (x->binding == ACTIVITY_BOUND)
 		holder_renew(h);
-	if (x->binding == ERRAND_UNBOUND) {
-		x->binding = ERRAND_BINDING;
-		errand_save(x);
+	if (x->binding == ACTIVITY_UNBOUND) {
+		x->binding = ACTIVITY_BINDING;
+		activity_save(x);
 	}
 }
 
@@ -76,7 +76,7 @@ static void holder_on_closed(struct stream *s, const struct err *why, void *data
 static void holder_request(struct holder *h, uint64_t now)
 {
 	static const struct stream_ops ops = {.recv = holder_recv, .closed = holder_on_closed};
-	uint32_t shutdown = h->errand->result.shutdown;
+	uint32_t shutdown = h->activity->result.shutdown;
 	uint64_t pause_ms = shutdown && !h->announced_ms ? 1 : RENEW_MS;
 
 	if (now < h->requested_ms + (h->stream && h->awaits_grant ? RESPONSE_MS : pause_ms))
@@ -85,7 +85,7 @@ static void holder_request(struct holder *h, uint64_t now)
 		stream_leave(TAKE_PTR(h->stream), -ETIMEDOUT, "the standby has not responded");
 		(void)err_set(&h->why, -ETIMEDOUT, "it does not respond");
 	}
-	if (!h->stream && errand_connect(h->errand, &ops, h, &h->stream, &h->why) < 0)
+	if (!h->stream && activity_connect(h->activity, &ops, h, &h->stream, &h->why) < 0)
 		return;
 	h->awaits_grant = true;
 	h->requested_ms = now;
@@ -101,16 +101,16 @@ static void holder_request(struct holder *h, uint64_t now)
 
 /* ---- A shutdown of the host ---- */
 
-bool lease_hold_announce(struct errand *x)
+bool lease_hold_announce(struct activity *x)
 {
 	struct holder *h = x->state;
 
 	(void)lease_shutdown_raise(x, LEASE_HOLDER_SHUTDOWN);
 	holder_request(h, clock_boot_ms());
-	return h->announced_ms && h->granted_ms >= h->announced_ms && errand_is_saved(x);
+	return h->announced_ms && h->granted_ms >= h->announced_ms && activity_is_saved(x);
 }
 
-void lease_hold_return(struct errand *x)
+void lease_hold_return(struct activity *x)
 {
 	struct holder *h = x->state;
 
@@ -122,8 +122,8 @@ void lease_hold_return(struct errand *x)
 
 static void holder_report(struct holder *h, uint64_t now)
 {
-	struct errand *x = h->errand;
-	bool bound = x->binding == ERRAND_BOUND;
+	struct activity *x = h->activity;
+	bool bound = x->binding == ACTIVITY_BOUND;
 	struct err e = ERR_INIT;
 
 	if (now >= MAX_OF(h->granted_ms, h->started_ms) + LIMIT_WRITER_OVERDUE_MS) {
@@ -133,16 +133,16 @@ static void holder_report(struct holder *h, uint64_t now)
 		(void)err_set(&e, -ETIMEDOUT, "cannot get the lease from the standby at %s: %s",
 			      str_or_empty(x->order.peer_addr),
 			      h->why.code ? err_text(&h->why) : "a renewal is overdue");
-		errand_set(x, bound ? ORDER_FAILED : ORDER_RUNNING, &e);
-	} else if (!bound && errand_save_error(x)) {
-		errand_set(x, ORDER_RUNNING, errand_save_error(x));
+		activity_set(x, bound ? ORDER_FAILED : ORDER_RUNNING, &e);
+	} else if (!bound && activity_save_error(x)) {
+		activity_set(x, ORDER_RUNNING, activity_save_error(x));
 	} else if (bound && h->granted_ms &&
 		   engine_writers_lease_status(x->engine, x->order.id, &e) != -EINPROGRESS) {
-		errand_set(x, e.code ? ORDER_RUNNING : ORDER_SUCCEEDED, &e);
+		activity_set(x, e.code ? ORDER_RUNNING : ORDER_SUCCEEDED, &e);
 	}
 }
 
-/* ---- The errand ---- */
+/* ---- The activity ---- */
 
 static void holder_free(uv_handle_t *timer)
 {
@@ -161,14 +161,14 @@ static bool orders_overlap(const struct volume_order *a, const struct volume_ord
  * Returns whether the slot has left volumes here that still have its names. The lease must keep its
  * former task from starting on them, because a power cut can make the worker forget that it ended.
  */
-static bool holder_awaits_retirement(const struct errand *x)
+static bool holder_awaits_retirement(const struct activity *x)
 {
-	const struct errand *other;
+	const struct activity *other;
 
-	DL_FOREACH (x->engine->mover->state->errands, other)
+	DL_FOREACH (x->engine->mover->state->activities, other)
 		if (other->order.action == ORDER_RETIRE &&
-		    (other->order.diverged || x->result.shutdown) && errand_is_unfinished(other) &&
-		    orders_overlap(&other->order, &x->order))
+		    (other->order.diverged || x->result.shutdown) &&
+		    activity_is_unfinished(other) && orders_overlap(&other->order, &x->order))
 			return true;
 	return false;
 }
@@ -176,32 +176,32 @@ static bool holder_awaits_retirement(const struct errand *x)
 /* A withdrawn order stays on disk until the shims are released, so the next daemon can finish. */
 static void holder_end_step(uv_timer_t *timer)
 {
-	struct errand *x = container_of(timer, struct holder, timer)->errand;
+	struct activity *x = container_of(timer, struct holder, timer)->activity;
 
-	if (errand_is_withdrawn(x) && !holder_awaits_retirement(x) &&
+	if (activity_is_withdrawn(x) && !holder_awaits_retirement(x) &&
 	    engine_writers_release(x->engine, x->order.id))
-		x->binding = ERRAND_UNBOUND;
-	if (errand_is_withdrawn(x) && x->binding != ERRAND_UNBOUND && !x->engine->closing) {
+		x->binding = ACTIVITY_UNBOUND;
+	if (activity_is_withdrawn(x) && x->binding != ACTIVITY_UNBOUND && !x->engine->closing) {
 		(void)uv_timer_start(timer, holder_end_step, STEP_MS, 0);
 		return;
 	}
 	uv_close((uv_handle_t *)timer, holder_free);
-	errand_end(x, 0, NULL);
+	activity_end(x, 0, NULL);
 }
 
 static void holder_step(uv_timer_t *timer)
 {
 	struct holder *h = container_of(timer, struct holder, timer);
-	struct errand *x = h->errand;
+	struct activity *x = h->activity;
 	uint64_t now = clock_boot_ms();
 
-	if (x->binding == ERRAND_BINDING && errand_is_saved(x)) {
-		x->binding = ERRAND_BOUND;
+	if (x->binding == ACTIVITY_BINDING && activity_is_saved(x)) {
+		x->binding = ACTIVITY_BOUND;
 		h->reason_due_ms = 0;
 		holder_renew(h);
 	}
 	if (x->result.shutdown && !x->engine->mover->state->shutdown) {
-		errand_set(
+		activity_set(
 			x, ORDER_FAILED,
 			&(struct err){-ESHUTDOWN, "the lease has ended with the host's shutdown"});
 		return;
@@ -211,34 +211,34 @@ static void holder_step(uv_timer_t *timer)
 	holder_request(h, now);
 }
 
-static void holder_start(struct errand *x)
+static void holder_start(struct activity *x)
 {
 	struct holder *h = x->state = xcalloc(1, sizeof *h);
 
-	h->errand = x;
+	h->activity = x;
 	h->started_ms = clock_boot_ms();
 	if (x->engine->mover->state->shutdown)
 		(void)lease_shutdown_raise(x, LEASE_HOLDER_SHUTDOWN);
-	if (x->binding == ERRAND_BOUND)
+	if (x->binding == ACTIVITY_BOUND)
 		holder_renew(h);
 	(void)uv_timer_init(x->engine->config.loop, &h->timer);
 	(void)uv_timer_start(&h->timer, holder_step, 0, STEP_MS);
 }
 
-static void holder_stop(struct errand *x)
+static void holder_stop(struct activity *x)
 {
 	struct holder *h = x->state;
 
 	if (h->stream)
 		stream_leave(TAKE_PTR(h->stream), 0, NULL);
-	if (errand_is_withdrawn(x)) /* the other new orders may not have been applied yet */
+	if (activity_is_withdrawn(x)) /* the other new orders may not have been applied yet */
 		(void)uv_timer_start(&h->timer, holder_end_step, 0, 0);
 	else
 		holder_end_step(&h->timer);
 }
 
-const struct errand_action lease_hold_action = {.start = holder_start,
-						.stop = holder_stop,
-						.standing = true,
-						.resumes = true,
-						.lease = true};
+const struct activity_action lease_hold_action = {.start = holder_start,
+						  .stop = holder_stop,
+						  .standing = true,
+						  .resumes = true,
+						  .lease = true};

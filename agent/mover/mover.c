@@ -1,8 +1,8 @@
 /*
- * Reconciles the node's errands (errand.h) with its orders, and reports their results.
+ * Reconciles the node's activities (activity.h) with its orders, and reports their results.
  *
  * Every change only records what is wanted and wakes mover_step(), which does the rest in order: it
- * drops withdrawn errands, stores the others, starts those that may start, and reports.
+ * drops withdrawn activities, stores the others, starts those that may start, and reports.
  */
 #include "agent/mover/mover.h"
 
@@ -22,35 +22,35 @@
 #define PROGRESS_MS 1000 /* the least time between two reports of progress alone */
 #define RETRY_MS 1000    /* for storing the orders, and for opening the listener */
 
-static void errand_free(struct mover_state *m, struct errand *x)
+static void activity_free(struct mover_state *m, struct activity *x)
 {
-	DL_DELETE(m->errands, x);
+	DL_DELETE(m->activities, x);
 	table_done(&volume_order_table, &x->order);
 	table_done(&volume_result_table, &x->result);
 	table_free(&volume_order_table, x->update);
 	free(x);
 }
 
-static bool errand_is_working(const struct errand *x)
+static bool activity_is_working(const struct activity *x)
 {
-	return x->phase == ERRAND_ACTIVE || errand_is_stopping(x);
+	return x->phase == ACTIVITY_ACTIVE || activity_is_stopping(x);
 }
 
-static void errand_stop(struct errand *x)
+static void activity_stop(struct activity *x)
 {
-	if (x->phase != ERRAND_ACTIVE)
+	if (x->phase != ACTIVITY_ACTIVE)
 		return;
-	errand_advance(x, ERRAND_ON_STOP);
-	errand_action_of(x->order.action)->stop(x);
+	activity_advance(x, ACTIVITY_ON_STOP);
+	activity_action_of(x->order.action)->stop(x);
 }
 
-static void errand_withdraw(struct errand *x)
+static void activity_withdraw(struct activity *x)
 {
-	bool was_active = x->phase == ERRAND_ACTIVE;
+	bool was_active = x->phase == ACTIVITY_ACTIVE;
 
-	errand_advance(x, ERRAND_ON_WITHDRAW);
+	activity_advance(x, ACTIVITY_ON_WITHDRAW);
 	if (was_active)
-		errand_action_of(x->order.action)->stop(x);
+		activity_action_of(x->order.action)->stop(x);
 }
 
 /* Returns whether the node has accepted orders since the daemon started. */
@@ -124,7 +124,7 @@ static void sweep_done(struct job *j)
 static void sweep_step(struct mover_state *m)
 {
 	uint64_t now = uv_now(m->timer.loop);
-	const struct errand *x;
+	const struct activity *x;
 
 	if (m->sweep_phase != SWEEP_DUE && m->sweep_phase != SWEEP_FAILED)
 		return;
@@ -134,7 +134,7 @@ static void sweep_step(struct mover_state *m)
 	}
 	STRS_EACH (copy, &m->context.keep)
 		strs_add(&m->sweep_keep, copy);
-	DL_FOREACH (m->errands, x)
+	DL_FOREACH (m->activities, x)
 		if (x->order.copy)
 			strs_add(&m->sweep_keep, x->order.copy);
 	sweep_phase_apply(&m->sweep_phase, SWEEP_ON_START);
@@ -152,65 +152,67 @@ static bool sweep_may_remove(const struct mover_state *m, const char *copy)
 
 /* ---- Starting ---- */
 
-/* An errand must not overlap with the ones that it follows, which may use the same files. */
-static bool errand_follows_another(const struct mover_state *m, const struct errand *x,
-				   const struct errand_action *action)
+/* An activity must not overlap with the ones that it follows, which may use the same files. */
+static bool activity_follows_another(const struct mover_state *m, const struct activity *x,
+				     const struct activity_action *action)
 {
-	const struct errand *other;
+	const struct activity *other;
 
-	DL_FOREACH (m->errands, other)
-		if (errand_is_stopping(other) &&
+	DL_FOREACH (m->activities, other)
+		if (activity_is_stopping(other) &&
 		    (str_same(other->order.slot_id, x->order.slot_id) ||
 		     (x->order.copy && str_same(other->order.copy, x->order.copy))) &&
-		    action->lease == errand_action_of(other->order.action)->lease &&
+		    action->lease == activity_action_of(other->order.action)->lease &&
 		    other->order.action != ORDER_PREPARE)
 			return true;
 	return false;
 }
 
-static void errand_refuse(struct errand *x, const struct err *why)
+static void activity_refuse(struct activity *x, const struct err *why)
 {
-	errand_advance(x, ERRAND_ON_RESULT);
-	errand_set(x, ORDER_FAILED, why);
+	activity_advance(x, ACTIVITY_ON_RESULT);
+	activity_set(x, ORDER_FAILED, why);
 }
 
-/* Returns whether the errand waits for a manager, the link, another errand or the sweep. */
-static bool errand_is_blocked(const struct mover_state *m, const struct errand *x,
-			      const struct errand_action *action)
+/* Returns whether the activity waits for a manager, the link, another activity or the sweep. */
+static bool activity_is_blocked(const struct mover_state *m, const struct activity *x,
+				const struct activity_action *action)
 {
-	if (x->phase == ERRAND_LOADED && !action->resumes)
+	if (x->phase == ACTIVITY_LOADED && !action->resumes)
 		return true;
-	if (!action->lease && !errand_link(x))
+	if (!action->lease && !activity_link(x))
 		return true;
-	if (m->stopping && errand_follows_another(m, x, action))
+	if (m->stopping && activity_follows_another(m, x, action))
 		return true;
 	return x->order.copy && sweep_may_remove(m, x->order.copy);
 }
 
-/* Starts an errand that is not working and has no result, unless it has to wait. */
-static void errand_start(struct mover_state *m, struct errand *x)
+/* Starts an activity that is not working and has no result, unless it has to wait. */
+static void activity_start(struct mover_state *m, struct activity *x)
 {
-	const struct errand_action *action = errand_action_of(x->order.action);
+	const struct activity_action *action = activity_action_of(x->order.action);
 	struct err e = ERR_INIT;
 
 	if (!action || !order_is_valid(&x->order)) {
 		(void)err_set(&e, -ENOSYS, "the node does not understand the order; upgrade it");
-		errand_refuse(x, &e);
+		activity_refuse(x, &e);
 		return;
 	}
-	if (errand_is_blocked(m, x, action))
+	if (activity_is_blocked(m, x, action))
 		return;
-	if (action->durable && !errand_is_saved(x) &&
-	    (x->phase == ERRAND_NEW || x->phase == ERRAND_CONFIRMED)) {
-		/* A failure means that nothing has changed, which is known only of a new errand. */
-		if (x->phase == ERRAND_NEW && !action->standing && errand_save_error(x))
-			errand_refuse(x, errand_save_error(x));
+	if (action->durable && !activity_is_saved(x) &&
+	    (x->phase == ACTIVITY_NEW || x->phase == ACTIVITY_CONFIRMED)) {
+		/*
+		 * A failure means that nothing has changed, which is known only of a new activity.
+		 */
+		if (x->phase == ACTIVITY_NEW && !action->standing && activity_save_error(x))
+			activity_refuse(x, activity_save_error(x));
 		return;
 	}
-	errand_advance(x, ERRAND_ON_START);
+	activity_advance(x, ACTIVITY_ON_START);
 	engine_hold(m->engine);
 	action->start(x);
-	if (x->phase == ERRAND_WITHDRAWING)
+	if (x->phase == ACTIVITY_WITHDRAWING)
 		action->stop(x);
 }
 
@@ -223,16 +225,16 @@ static void errand_start(struct mover_state *m, struct errand *x)
 static void lost_step(struct mover_state *m)
 {
 	bool sure = mover_has_orders(m);
-	struct errand *x;
+	struct activity *x;
 
-	DL_FOREACH (m->errands, x) {
-		if (!errand_is_unfinished(x))
+	DL_FOREACH (m->activities, x) {
+		if (!activity_is_unfinished(x))
 			continue;
-		if (x->order.action == ORDER_HOLD_LEASE && x->binding == ERRAND_UNBOUND) {
-			x->binding = ERRAND_BINDING;
+		if (x->order.action == ORDER_HOLD_LEASE && x->binding == ACTIVITY_UNBOUND) {
+			x->binding = ACTIVITY_BINDING;
 			save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 		}
-		sure &= x->binding != ERRAND_BINDING && x->order.action != ORDER_RETIRE;
+		sure &= x->binding != ACTIVITY_BINDING && x->order.action != ORDER_RETIRE;
 	}
 	if (sure) {
 		trust_phase_apply(&m->trust, TRUST_ON_RECOVERED);
@@ -242,7 +244,7 @@ static void lost_step(struct mover_state *m)
 	}
 }
 
-static const char *mover_doubt(const struct mover_state *m)
+static const char *mover_start_refusal(const struct mover_state *m)
 {
 	if (mover_is_outdated(m))
 		return "the managers' state is older than this node's, so slots may have moved "
@@ -261,7 +263,7 @@ static void report_step(struct mover_state *m)
 	const struct engine_mover_link *link = &m->engine->mover->link;
 	uint64_t now = uv_now(m->timer.loop);
 	struct volume_results all = {0};
-	struct errand *x;
+	struct activity *x;
 
 	if (m->report == REPORT_NOTHING || !link->hub)
 		return;
@@ -273,11 +275,11 @@ static void report_step(struct mover_state *m)
 		return;
 	m->report = REPORT_NOTHING;
 	m->reported_ms = now;
-	DL_FOREACH (m->errands, x) {
+	DL_FOREACH (m->activities, x) {
 		int64_t age_ns = x->result.stamp ? clock_wall_ns() - x->result.stamp : 0;
 
 		x->result.age_ms = (uint64_t)(MAX_OF(age_ns, 0) / NS_PER_MS);
-		if (!errand_is_withdrawn(x))
+		if (!activity_is_withdrawn(x))
 			*LIST_ADD(&all.results) = x->result; /* borrowed */
 	}
 	if (all.results.n)
@@ -289,18 +291,18 @@ static void mover_step(uv_timer_t *timer)
 {
 	struct mover_state *m = container_of(timer, struct mover_state, timer);
 	const struct engine_mover_link *link = &m->engine->mover->link;
-	struct errand *x, *next;
+	struct activity *x, *next;
 	bool expects = false;
 
-	DL_FOREACH_SAFE (m->errands, x, next) {
-		if (x->phase == ERRAND_WITHDRAWN && x->binding != ERRAND_UNBOUND) {
-			errand_start(m, x); /* only its action can release the containers */
-		} else if (x->phase == ERRAND_WITHDRAWN || x->phase == ERRAND_OBSOLETE) {
+	DL_FOREACH_SAFE (m->activities, x, next) {
+		if (x->phase == ACTIVITY_WITHDRAWN && x->binding != ACTIVITY_UNBOUND) {
+			activity_start(m, x); /* only its action can release the containers */
+		} else if (x->phase == ACTIVITY_WITHDRAWN || x->phase == ACTIVITY_OBSOLETE) {
 			save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 			if (x->order.copy)
 				sweep_phase_apply(&m->sweep_phase, SWEEP_ON_CHANGE);
-			errand_free(m, x);
-		} else if (x->update && !errand_is_working(x)) {
+			activity_free(m, x);
+		} else if (x->update && !activity_is_working(x)) {
 			table_done(&volume_order_table, &x->order);
 			x->order = *x->update;
 			free(TAKE_PTR(x->update));
@@ -308,11 +310,12 @@ static void mover_step(uv_timer_t *timer)
 	}
 	if (mover_is_lost(m))
 		lost_step(m);
-	m->engine->writers_doubt = mover_doubt(m);
-	DL_FOREACH (m->errands, x) {
-		if (errand_is_unfinished(x) && !errand_is_working(x))
-			errand_start(m, x);
-		expects |= x->phase == ERRAND_ACTIVE && errand_action_of(x->order.action)->accept;
+	m->engine->writers_refusal = mover_start_refusal(m);
+	DL_FOREACH (m->activities, x) {
+		if (activity_is_unfinished(x) && !activity_is_working(x))
+			activity_start(m, x);
+		expects |=
+			x->phase == ACTIVITY_ACTIVE && activity_action_of(x->order.action)->accept;
 	}
 	save_step(m);
 	sweep_step(m);
@@ -348,50 +351,50 @@ static char *order_key(const struct volume_order *o)
 }
 
 /*
- * Returns the order's errand, given the latest one with its key or NULL. An errand whose order has
- * changed is interrupted, and started again with the new one.
+ * Returns the order's activity, given the latest one with its key or NULL. An activity whose order
+ * has changed is interrupted, and started again with the new one.
  */
-static struct errand *order_apply(struct mover_state *m, struct errand *x,
-				  const struct volume_order *o, bool new_repository)
+static struct activity *order_apply(struct mover_state *m, struct activity *x,
+				    const struct volume_order *o, bool new_repository)
 {
-	if (!x || errand_is_withdrawn(x)) {
+	if (!x || activity_is_withdrawn(x)) {
 		save_phase_apply(&m->save_phase, SAVE_ON_NEW_ORDER);
-		return errand_add(m, o, ERRAND_NEW);
+		return activity_add(m, o, ACTIVITY_NEW);
 	}
-	errand_advance(x, ERRAND_ON_ORDER);
+	activity_advance(x, ACTIVITY_ON_ORDER);
 	if (table_equal(&volume_order_table, x->update ? x->update : &x->order, o) &&
 	    !(new_repository && (o->action == ORDER_BACKUP || o->action == ORDER_FETCH)))
 		return x;
 	table_free(&volume_order_table, x->update);
 	x->update = table_dup(&volume_order_table, o);
 	save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
-	errand_stop(x);
+	activity_stop(x);
 	return x;
 }
 
 static void orders_apply(struct mover_state *m, const struct volume_orders *orders,
 			 bool new_repository)
 {
-	MAP_OF(struct errand *) ordered = {0};
-	struct errand *x;
+	MAP_OF(struct activity *) ordered = {0};
+	struct activity *x;
 
 	LIST_EACH (o, &orders->orders) {
 		auto_free char *key = order_key(o);
 
 		(void)MAP_PUT(&ordered, key);
 	}
-	DL_FOREACH (m->errands, x) {
+	DL_FOREACH (m->activities, x) {
 		auto_free char *key = order_key(&x->order);
-		struct errand **entry = MAP_GET(&ordered, key);
+		struct activity **entry = MAP_GET(&ordered, key);
 
 		if (entry)
 			*entry = x;
-		else if (!errand_is_withdrawn(x))
-			errand_withdraw(x);
+		else if (!activity_is_withdrawn(x))
+			activity_withdraw(x);
 	}
 	LIST_EACH (o, &orders->orders) {
 		auto_free char *key = order_key(o);
-		struct errand **entry = MAP_PUT(&ordered, key);
+		struct activity **entry = MAP_PUT(&ordered, key);
 
 		*entry = order_apply(m, *entry, o, new_repository);
 	}
@@ -437,9 +440,9 @@ void engine_mover_orders(struct engine *engine, const struct volume_orders *orde
 	if (mover_is_outdated(m) != (orders != &none && orders_are_outdated(m, orders))) {
 		trust_phase_apply(&m->trust,
 				  mover_is_outdated(m) ? TRUST_ON_TAKEOVER : TRUST_ON_OLD_ORDERS);
-		m->engine->writers_doubt = mover_doubt(m);
+		m->engine->writers_refusal = mover_start_refusal(m);
 		if (mover_is_outdated(m))
-			log_error("ignoring orders for volumes: %s", mover_doubt(m));
+			log_error("ignoring orders for volumes: %s", mover_start_refusal(m));
 		save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 		mover_wake(m, 0);
 	}
@@ -466,7 +469,7 @@ bool engine_mover_is_busy(const struct engine *engine)
 	const struct mover_state *m = engine->mover->state;
 
 	return m &&
-	       (!mover_has_orders(m) || mover_is_outdated(m) || m->errands || m->context.keep.n);
+	       (!mover_has_orders(m) || mover_is_outdated(m) || m->activities || m->context.keep.n);
 }
 
 void engine_mover_report(struct engine *engine)
@@ -481,21 +484,21 @@ void engine_mover_report(struct engine *engine)
 
 /* ---- Life cycle ---- */
 
-static void errands_interrupt(struct mover_state *m)
+static void activities_interrupt(struct mover_state *m)
 {
-	struct errand *x;
+	struct activity *x;
 
 	if (!m)
 		return;
 	greetings_close(m);
-	DL_FOREACH (m->errands, x)
-		errand_stop(x);
+	DL_FOREACH (m->activities, x)
+		activity_stop(x);
 	mover_wake(m, 0);
 }
 
 void engine_mover_attach(struct engine *engine, const struct engine_mover_link *link)
 {
-	errands_interrupt(engine->mover->state);
+	activities_interrupt(engine->mover->state);
 	engine->mover->link = *link;
 }
 
@@ -540,15 +543,15 @@ void mover_close(struct engine *engine)
 		engine_hold(engine);
 		uv_close((uv_handle_t *)&m->shutdown->timer, shutdown_closed);
 	}
-	errands_interrupt(m);
+	activities_interrupt(m);
 }
 
 void mover_free(struct engine *engine)
 {
 	struct mover_state *m = engine->mover ? engine->mover->state : NULL;
 
-	while (m && m->errands)
-		errand_free(m, m->errands);
+	while (m && m->activities)
+		activity_free(m, m->activities);
 	if (m) {
 		table_done(&volume_orders_table, &m->context);
 		LIST_EACH (grant, &m->granted_ms)

@@ -1,5 +1,5 @@
 /*
- * Passes an incoming STREAM_VOLUME to the errand that expects it.
+ * Passes an incoming STREAM_VOLUME to the activity that expects it.
  *
  * A peer gets no further unless an order names it, together with the copy or lease that it asks
  * for.
@@ -23,15 +23,15 @@ static void greeting_free(struct greeting *g)
 	free(g);
 }
 
-/* With `theirs` NULL, returns any errand that expects the peer. */
-static struct errand *errand_expecting(const struct mover_state *m, const struct stream *s,
-				       const struct volume_order *theirs)
+/* With `theirs` NULL, returns any activity that expects the peer. */
+static struct activity *activity_expecting(const struct mover_state *m, const struct stream *s,
+					   const struct volume_order *theirs)
 {
 	bool lease = theirs && theirs->action == ORDER_HOLD_LEASE;
-	struct errand *x;
+	struct activity *x;
 
-	DL_FOREACH (m->errands, x)
-		if (x->phase == ERRAND_ACTIVE && errand_action_of(x->order.action)->accept &&
+	DL_FOREACH (m->activities, x)
+		if (x->phase == ACTIVITY_ACTIVE && activity_action_of(x->order.action)->accept &&
 		    str_same(x->order.peer, stream_peer(s)->node_id) &&
 		    (!theirs || (x->order.action == (lease ? ORDER_GRANT_LEASE : ORDER_RECEIVE) &&
 				 str_same(x->order.id, lease ? theirs->id : theirs->copy))))
@@ -43,14 +43,14 @@ static void greeting_recv(struct stream *s, const struct frame_view *f, void *da
 {
 	struct greeting *g = data;
 	struct volume_order theirs = {0};
-	struct errand *x = NULL;
+	struct activity *x = NULL;
 
-	if (f->type == ERRAND_FRAME_ORDER &&
+	if (f->type == ACTIVITY_FRAME_ORDER &&
 	    tlv_read(&volume_order_table, f->payload, f->len, &theirs, NULL) == 0)
-		x = errand_expecting(g->mover, s, &theirs);
+		x = activity_expecting(g->mover, s, &theirs);
 	greeting_free(g);
 	if (x)
-		errand_action_of(x->order.action)->accept(x, s, &theirs);
+		activity_action_of(x->order.action)->accept(x, s, &theirs);
 	else
 		stream_leave(s, -EAGAIN, "the other node has no order for this");
 	table_done(&volume_order_table, &theirs);
@@ -68,7 +68,7 @@ int engine_mover_accept(struct engine *engine, struct stream *stream, struct err
 	struct greeting *g;
 	size_t n;
 
-	if (!m || stream_peer(stream)->untimely || !errand_expecting(m, stream, NULL))
+	if (!m || stream_peer(stream)->untimely || !activity_expecting(m, stream, NULL))
 		return err_set(e, -EAGAIN, "the other node has no order for this");
 	DL_COUNT(m->greetings, g, n);
 	if (n >= LIMIT_VOLUME_GREETINGS) {

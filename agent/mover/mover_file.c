@@ -47,17 +47,17 @@ bool order_is_valid(const struct volume_order *o)
 	       (!o->copy || volume_name_check(o->copy, NULL) == 0);
 }
 
-struct errand *errand_add(struct mover_state *m, const struct volume_order *o,
-			  enum errand_phase phase)
+struct activity *activity_add(struct mover_state *m, const struct volume_order *o,
+			      enum activity_phase phase)
 {
-	struct errand *x = xcalloc(1, sizeof *x);
+	struct activity *x = xcalloc(1, sizeof *x);
 
 	x->engine = m->engine;
 	x->phase = phase;
 	table_copy(&volume_order_table, &x->order, o);
 	x->result = (struct volume_result){
 		.id = xstrdup(o->id), .action = o->action, .slot_id = xstrdup(o->slot_id)};
-	DL_APPEND(m->errands, x);
+	DL_APPEND(m->activities, x);
 	return x;
 }
 
@@ -92,17 +92,17 @@ void mover_file_read(struct mover_state *m)
 	if (stored.outdated)
 		trust_phase_apply(&m->trust, TRUST_ON_OLD_ORDERS);
 	for (size_t i = 0; i < MIN_OF(stored.orders.orders.n, stored.ended.results.n); i++) {
-		struct errand *x = errand_add(m, &stored.orders.orders.v[i], ERRAND_LOADED);
+		struct activity *x = activity_add(m, &stored.orders.orders.v[i], ACTIVITY_LOADED);
 
 		if (x->order.action == ORDER_HOLD_LEASE &&
 		    strs_has(&stored.bound, str_or_empty(x->order.id)))
-			x->binding = ERRAND_BOUND;
+			x->binding = ACTIVITY_BOUND;
 		x->result.shutdown = stored.ended.results.v[i].shutdown;
 		if (stored.ended.results.v[i].outcome == ORDER_RUNNING)
 			continue;
 		table_done(&volume_result_table, &x->result);
 		table_copy(&volume_result_table, &x->result, &stored.ended.results.v[i]);
-		errand_advance(x, ERRAND_ON_RESULT);
+		activity_advance(x, ACTIVITY_ON_RESULT);
 	}
 	m->context.cluster = TAKE_PTR(stored.orders.cluster);
 	m->context.generation = TAKE_PTR(stored.orders.generation);
@@ -112,12 +112,12 @@ void mover_file_read(struct mover_state *m)
 	table_done(&stored_orders_table, &stored);
 }
 
-/* Returns whether the order was withdrawn and has returned, so that a newer errand has it. */
-static bool errand_is_superseded(const struct errand *x)
+/* Returns whether the order was withdrawn and has returned, so that a newer activity has it. */
+static bool activity_is_superseded(const struct activity *x)
 {
-	if (!errand_is_withdrawn(x))
+	if (!activity_is_withdrawn(x))
 		return false;
-	for (const struct errand *newer = x->next; newer; newer = newer->next)
+	for (const struct activity *newer = x->next; newer; newer = newer->next)
 		if (newer->order.action == x->order.action &&
 		    str_same(newer->order.id, x->order.id) &&
 		    str_same(newer->order.slot_id, x->order.slot_id))
@@ -135,23 +135,23 @@ void mover_file_encode(struct mover_state *m)
 				       .lost = mover_is_lost(m),
 				       .outdated = mover_is_outdated(m)};
 	uint8_t sum[SHA256_LEN];
-	const struct errand *x;
+	const struct activity *x;
 
 	m->saving = BUF_INIT(ORDERS_FILE_MAX);
-	DL_FOREACH (m->errands, x) { /* shallow copies */
+	DL_FOREACH (m->activities, x) { /* shallow copies */
 		struct volume_order *o;
 		struct volume_result *r;
 
-		if (errand_is_superseded(x))
+		if (activity_is_superseded(x))
 			continue;
 		o = LIST_ADD(&stored.orders.orders);
 		r = LIST_ADD(&stored.ended.results);
 		*o = x->update ? *x->update : x->order;
 		o->image = NULL;
 		o->member_images.n = 0;
-		if (x->binding != ERRAND_UNBOUND)
+		if (x->binding != ACTIVITY_UNBOUND)
 			strs_add(&stored.bound, o->id);
-		if (x->phase == ERRAND_ENDED)
+		if (x->phase == ACTIVITY_ENDED)
 			*r = x->result;
 		r->shutdown = x->result.shutdown;
 	}

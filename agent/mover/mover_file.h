@@ -7,11 +7,11 @@
 
 /* Returns whether the order's names are safe to use in paths. */
 bool order_is_valid(const struct volume_order *o);
-/* Appends an errand with a copy of the order. `phase` is ERRAND_NEW or ERRAND_LOADED. */
-struct errand *errand_add(struct mover_state *m, const struct volume_order *o,
-			  enum errand_phase phase);
+/* Appends an activity with a copy of the order. `phase` is ACTIVITY_NEW or ACTIVITY_LOADED. */
+struct activity *activity_add(struct mover_state *m, const struct volume_order *o,
+			      enum activity_phase phase);
 
-/* Adds the stored errands and their context. If it cannot, it logs that and lowers `trust`. */
+/* Adds the stored activities and their context. If it cannot, it logs that and lowers `trust`. */
 void mover_file_read(struct mover_state *m);
 /* Encodes them into `m->saving`, without secrets. */
 void mover_file_encode(struct mover_state *m);

@@ -1,9 +1,9 @@
 /*
- * The mover's state, which mover.c and errand.c share.
+ * The mover's state, which mover.c and activity.c share.
  */
 #pragma once
 
-#include "agent/mover/errand.h"
+#include "agent/mover/activity.h"
 
 /* What has changed since the latest report. A later value includes the earlier ones. */
 enum report_need { REPORT_NOTHING, REPORT_PROGRESS, REPORT_OUTCOME };
@@ -14,8 +14,8 @@ struct mover_state {
 	char *dir;                    /* DATA-ROOT/volumes/.mover */
 	struct volume_orders context; /* the latest orders, without their list */
 	enum trust_phase trust;
-	struct errand *errands;
-	size_t stopping;  /* those for which errand_is_stopping() */
+	struct activity *activities;
+	size_t stopping;  /* those for which activity_is_stopping() */
 	uv_timer_t timer; /* runs `step` */
 	uv_timer_cb step;
 	uint64_t reported_ms;
@@ -64,11 +64,11 @@ static inline bool mover_is_outdated(const struct mover_state *m)
 	return m->trust == TRUST_OUTDATED || m->trust == TRUST_LOST_OUTDATED;
 }
 
-/* Returns whether the action was asked to stop, and has not called errand_end() yet. */
-bool errand_is_stopping(const struct errand *x);
-/* Advances the errand's phase. It does not call the action. */
-void errand_advance(struct errand *x, enum errand_event event);
+/* Returns whether the action was asked to stop, and has not called activity_end() yet. */
+bool activity_is_stopping(const struct activity *x);
+/* Advances the activity's phase. It does not call the action. */
+void activity_advance(struct activity *x, enum activity_event event);
 /* Runs mover.c's next step from the event loop, within `ms`. */
 void mover_wake(struct mover_state *m, uint64_t ms);
-/* Closes the streams that no errand has taken yet (mover_accept.c). */
+/* Closes the streams that no activity has taken yet (mover_accept.c). */
 void greetings_close(struct mover_state *m);

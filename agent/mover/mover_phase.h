@@ -1,5 +1,5 @@
 /*
- * The mover's state machines: the life cycle of an errand, the saving of the file of orders, the
+ * The mover's state machines: the life cycle of an activity, the saving of the file of orders, the
  * sweep of unused copies, and the node's trust in its state.
  *
  * Each phase changes only through its NAME_apply() function, which follows a table in
@@ -8,35 +8,35 @@
  */
 #pragma once
 
-/* ---- An errand ---- */
+/* ---- An activity ---- */
 
-enum errand_phase {
-	ERRAND_NEW,         /* ordered, and never started */
-	ERRAND_LOADED,      /* read from the file, so an earlier daemon may have carried it out */
-	ERRAND_CONFIRMED,   /* loaded, and a manager has sent the order again */
-	ERRAND_ACTIVE,      /* between start() and errand_end() */
-	ERRAND_STOPPING,    /* likewise, after stop() */
-	ERRAND_INTERRUPTED, /* stopped without a result; it will be started again */
-	ERRAND_ENDED,       /* its result is final */
+enum activity_phase {
+	ACTIVITY_NEW,         /* ordered, and never started */
+	ACTIVITY_LOADED,      /* read from the file, so an earlier daemon may have carried it out */
+	ACTIVITY_CONFIRMED,   /* loaded, and a manager has sent the order again */
+	ACTIVITY_ACTIVE,      /* between start() and activity_end() */
+	ACTIVITY_STOPPING,    /* likewise, after stop() */
+	ACTIVITY_INTERRUPTED, /* stopped without a result; it will be started again */
+	ACTIVITY_ENDED,       /* its result is final */
 	/* The remaining ones are no longer ordered. */
-	ERRAND_WITHDRAWING, /* between stop() and errand_end() */
-	ERRAND_WITHDRAWN,   /* without a result; it is started again only to release a lease */
-	ERRAND_OBSOLETE,    /* with a result */
-	ERRAND_PHASES
+	ACTIVITY_WITHDRAWING, /* between stop() and activity_end() */
+	ACTIVITY_WITHDRAWN,   /* without a result; it is started again only to release a lease */
+	ACTIVITY_OBSOLETE,    /* with a result */
+	ACTIVITY_PHASES
 };
 
-enum errand_event {
-	ERRAND_ON_ORDER, /* a manager has sent the order again */
-	ERRAND_ON_START,
-	ERRAND_ON_STOP,     /* the order or the link has changed, or the daemon exits */
-	ERRAND_ON_WITHDRAW, /* the latest orders do not contain it */
-	ERRAND_ON_STOPPED,  /* the action has ended without a result */
-	ERRAND_ON_RESULT,   /* the action's, a refusal, or one from the file */
-	ERRAND_EVENTS
+enum activity_event {
+	ACTIVITY_ON_ORDER, /* a manager has sent the order again */
+	ACTIVITY_ON_START,
+	ACTIVITY_ON_STOP,     /* the order or the link has changed, or the daemon exits */
+	ACTIVITY_ON_WITHDRAW, /* the latest orders do not contain it */
+	ACTIVITY_ON_STOPPED,  /* the action has ended without a result */
+	ACTIVITY_ON_RESULT,   /* the action's, a refusal, or one from the file */
+	ACTIVITY_EVENTS
 };
 
-enum errand_phase errand_phase_next(enum errand_phase phase, enum errand_event event);
-void errand_phase_apply(enum errand_phase *phase, enum errand_event event);
+enum activity_phase activity_phase_next(enum activity_phase phase, enum activity_event event);
+void activity_phase_apply(enum activity_phase *phase, enum activity_event event);
 
 /* ---- The file of orders ---- */
 

@@ -215,7 +215,7 @@ void pass_open(struct pass *p, struct stream *accepted)
 {
 	static const struct stream_ops ops = {
 		.recv = stream_on_frame, .drain = stream_on_drain, .closed = stream_on_closed};
-	uv_loop_t *loop = p->errand->engine->config.loop;
+	uv_loop_t *loop = p->activity->engine->config.loop;
 	struct err e = ERR_INIT;
 	int ends[2];
 
@@ -238,7 +238,7 @@ void pass_open(struct pass *p, struct stream *accepted)
 	stream_on_drain(NULL, p);
 	if (accepted)
 		stream_start(accepted, &ops, p);
-	else if (errand_connect(p->errand, &ops, p, &p->stream, &e) < 0)
+	else if (activity_connect(p->activity, &ops, p, &p->stream, &e) < 0)
 		pass_end(p, &e);
 }
 
@@ -269,7 +269,7 @@ void pass_work(struct pass *p, int (*run)(struct pass *p, struct err *e),
 	p->then = then;
 	p->job = (struct job){.run = work_run, .done = work_done};
 	pass_hold(p);
-	engine_job_start(p->errand->engine, &p->job, JOB_THREAD);
+	engine_job_start(p->activity->engine, &p->job, JOB_THREAD);
 }
 
 /* ---- rsync ---- */
@@ -345,7 +345,7 @@ void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args)
 	c.error_line = rsync_on_error;
 	c.done = rsync_on_done;
 	c.arg = p;
-	if (tool_start(p->errand->engine, &c, &p->tool, &e) < 0)
+	if (tool_start(p->activity->engine, &c, &p->tool, &e) < 0)
 		pass_fail(p, &e);
 	else
 		pass_hold(p);

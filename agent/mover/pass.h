@@ -2,7 +2,7 @@
  * A pass: one run of rsync between two nodes, over a STREAM_VOLUME of its own.
  *
  * Sender (send.c)                           Receiver (receive.c)
- * ERRAND_FRAME_ORDER  ------------------->
+ * ACTIVITY_FRAME_ORDER  ------------------->
  *                     <-------------------  PASS_READY
  * PASS_CHANGED ..., PASS_BEGIN  --------->  marks the changed files (files/marks.h)
  * PASS_DATA ...       <------------------>  PASS_DATA ...
@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "agent/mover/errand.h"
+#include "agent/mover/activity.h"
 #include "agent/tool/tool.h"
 #include "base/cancel.h"
 
@@ -59,7 +59,7 @@ struct pass_ops {
 
 struct pass {
 	/* The owner sets these before pass_open(). */
-	struct errand *errand;
+	struct activity *activity;
 	const struct pass_ops *ops;
 	bool live;                /* files may change and vanish meanwhile */
 	enum pass_frame expected; /* the next message, or 0 while none may come */

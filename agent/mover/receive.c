@@ -22,7 +22,7 @@
 #define WHOLE_MS 500
 
 struct receiver {
-	struct errand *errand;
+	struct activity *activity;
 	char *dir, *next, *current;
 	struct job job;        /* see copy_tidy() */
 	bool busy, stopping;   /* `busy`: that job or a pass is in progress */
@@ -56,10 +56,10 @@ static struct receiver *receiver_of(struct pass *p)
 static int copy_open(struct pass *p, struct err *e)
 {
 	struct receiver *r = receiver_of(p);
-	const struct strmap *volumes = &p->errand->order.volumes;
+	const struct strmap *volumes = &p->activity->order.volumes;
 
 	r->now.usable = r->stamp && volumes_check_source(r->current, volumes, NULL) == 0;
-	return generation_prune(r->next, volumes, e);
+	return version_prune(r->next, volumes, e);
 }
 
 static int changes_mark(struct pass *p, struct err *e)
@@ -71,7 +71,7 @@ static int changes_mark(struct pass *p, struct err *e)
 	r->behind.failed |= p->changed.failed;
 	(void)buf_join(&r->behind, &p->changed);
 	*m = (struct marking){
-		.generation = r->next, .volumes = &p->errand->order.volumes, .cancel = &p->cancel};
+		.version = r->next, .volumes = &p->activity->order.volumes, .cancel = &p->cancel};
 	if (marks_set(m, &r->owed, e) < 0 || marks_set(m, &p->changed, e) < 0)
 		return e->code;
 	buf_reset(&r->owed);
@@ -84,7 +84,7 @@ static bool volumes_are_unrelated(const struct receiver *r)
 {
 	bool unrelated = false;
 
-	LIST_EACH (volume, &r->errand->order.volumes) {
+	LIST_EACH (volume, &r->activity->order.volumes) {
 		struct volume old = {0}, new = {0};
 		int rc = volume_read_plain(r->current, volume->key, &old, NULL);
 
@@ -101,21 +101,20 @@ static bool volumes_are_unrelated(const struct receiver *r)
 static int copy_commit(struct pass *p, struct err *e)
 {
 	struct receiver *r = receiver_of(p);
-	const struct strmap *volumes = &p->errand->order.volumes;
+	const struct strmap *volumes = &p->activity->order.volumes;
 	const struct buf empty = r->owed;
 	int rc;
 
 	if (p->live)
 		return syncfs(r->now.root) < 0 ? err_sys(e, "cannot sync %s", r->next) : 0;
-	if (generation_prune(r->next, volumes, e) < 0 ||
-	    volumes_check_source(r->next, volumes, e) < 0)
+	if (version_prune(r->next, volumes, e) < 0 || volumes_check_source(r->next, volumes, e) < 0)
 		return e->code;
 	rc = volumes_are_unrelated(r) ? copy_keep_stale(r->dir, &r->created, e) : 0;
 	if (rc == 0)
 		rc = copy_complete(r->dir, r->now.stamp, e);
 	r->owed = r->behind;
 	r->behind = empty;
-	if (rc < 0) /* either generation may be the next one */
+	if (rc < 0) /* either version may be the next one */
 		r->scan = 0;
 	return rc;
 }
@@ -211,7 +210,8 @@ static void space_check(struct pass *p)
 	if (rc == 0)
 		return;
 	r->full = true;
-	(void)err_code(&e, rc, "cannot write the copy to %s", p->errand->engine->config.data_root);
+	(void)err_code(&e, rc, "cannot write the copy to %s",
+		       p->activity->engine->config.data_root);
 	pass_fail(p, &e);
 }
 
@@ -225,20 +225,20 @@ static void reception_on_exited(struct pass *p)
 	finish_try(p);
 }
 
-/* ---- The errand ---- */
+/* ---- The activity ---- */
 
 static void receiver_idle(struct receiver *r)
 {
-	struct errand *x = r->errand;
+	struct activity *x = r->activity;
 
 	r->busy = false;
 	STRS_EACH (name, &r->created)
 		volume_event_emit(x->engine, name, NULL, "create", NULL);
 	strs_done(&r->created);
 	if (x->result.stamp != r->stamp)
-		errand_report(x);
+		activity_report(x);
 	x->result.stamp = r->stamp;
-	errand_set(x, ORDER_SUCCEEDED, NULL);
+	activity_set(x, ORDER_SUCCEEDED, NULL);
 	if (!r->stopping)
 		return;
 	buf_done(&r->owed);
@@ -247,10 +247,10 @@ static void receiver_idle(struct receiver *r)
 	free(r->next);
 	free(r->current);
 	free(r);
-	errand_end(x, 0, NULL);
+	activity_end(x, 0, NULL);
 }
 
-/* A generation that does not fit would keep the disk full, also for the next attempt. */
+/* A version that does not fit would keep the disk full, also for the next attempt. */
 static void copy_tidy(struct job *j)
 {
 	struct receiver *r = container_of(j, struct receiver, job);
@@ -271,10 +271,10 @@ static void reception_on_ended(struct pass *p)
 	struct receiver *r = receiver_of(p);
 
 	fd_close_at(&r->now.root);
-	engine_job_start(p->errand->engine, &r->job, r->full ? JOB_LONG : JOB_POOL);
+	engine_job_start(p->activity->engine, &r->job, r->full ? JOB_LONG : JOB_POOL);
 }
 
-static void receive_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
+static void receive_accept(struct activity *x, struct stream *s, const struct volume_order *theirs)
 {
 	static const struct pass_ops ops = {.message = reception_on_message,
 					    .poll = space_check,
@@ -286,7 +286,7 @@ static void receive_accept(struct errand *x, struct stream *s, const struct volu
 
 	LIST_EACH (volume, &x->order.volumes)
 		same = same && strmap_get(&theirs->volumes, volume->key);
-	if (r->busy && r->now.pass.errand)
+	if (r->busy && r->now.pass.activity)
 		pass_end(&r->now.pass, &(struct err){-ECONNRESET, "the sender has started again"});
 	if (r->busy || !same) {
 		stream_leave(s, -EAGAIN,
@@ -296,19 +296,19 @@ static void receive_accept(struct errand *x, struct stream *s, const struct volu
 	}
 	r->busy = true;
 	r->now = (struct reception){
-		.pass = {.errand = x, .ops = &ops, .live = theirs->action == ORDER_SEND_LIVE},
+		.pass = {.activity = x, .ops = &ops, .live = theirs->action == ORDER_SEND_LIVE},
 		.replica = theirs->action == ORDER_REPLICATE,
 		.root = -1};
 	pass_open(&r->now.pass, s);
 	pass_work(&r->now.pass, copy_open, ready_send);
 }
 
-static void receive_start(struct errand *x)
+static void receive_start(struct activity *x)
 {
 	struct receiver *r = x->state = xmalloc(sizeof *r);
 
-	*r = (struct receiver){.errand = x,
-			       .dir = errand_copy_dir(x),
+	*r = (struct receiver){.activity = x,
+			       .dir = activity_copy_dir(x),
 			       .job = {.run = copy_tidy, .done = copy_tidied},
 			       .busy = true,
 			       .owed = BUF_INIT(LIMIT_PASS_CHANGED),
@@ -318,20 +318,20 @@ static void receive_start(struct errand *x)
 	engine_job_start(x->engine, &r->job, JOB_POOL);
 }
 
-static void receive_stop(struct errand *x)
+static void receive_stop(struct activity *x)
 {
 	struct receiver *r = x->state;
 
 	r->stopping = true;
 	if (!r->busy)
 		receiver_idle(r);
-	else if (r->now.pass.errand)
+	else if (r->now.pass.activity)
 		pass_end(&r->now.pass,
 			 &(struct err){-ESHUTDOWN, "the other node has stopped receiving"});
 }
 
-const struct errand_action receive_action = {.start = receive_start,
-					     .stop = receive_stop,
-					     .accept = receive_accept,
-					     .standing = true,
-					     .resumes = true};
+const struct activity_action receive_action = {.start = receive_start,
+					       .stop = receive_stop,
+					       .accept = receive_accept,
+					       .standing = true,
+					       .resumes = true};

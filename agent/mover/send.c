@@ -38,7 +38,7 @@ enum final_phase {
 };
 
 struct sender {
-	struct errand *errand;
+	struct activity *activity;
 	char *source; /* DATA-ROOT/volumes, or the snapshot */
 	char *scans;  /* the directory of the latest scan */
 	uv_timer_t timer;
@@ -52,9 +52,9 @@ struct sender {
 	struct snapshot *snapshot;
 	bool has_snapshot;
 	enum final_phase final;
-	void (*final_sent)(struct errand *x);
+	void (*final_sent)(struct activity *x);
 	uint64_t taken_ms; /* when the snapshot was current */
-	struct err err;    /* the errand's result */
+	struct err err;    /* the activity's result */
 
 	struct attempt {
 		struct pass pass;
@@ -73,13 +73,13 @@ static struct sender *sender_of(struct pass *p)
 
 static bool sender_is(const struct sender *s, enum volume_action action)
 {
-	return s->errand->order.action == action;
+	return s->activity->order.action == action;
 }
 
 /* Returns whether the standby waits for a last copy. Any snapshot of this sender is new enough. */
 static bool last_copy_is_ordered(const struct sender *s)
 {
-	const struct errand *x = s->errand;
+	const struct activity *x = s->activity;
 
 	return x->order.last_copy && !str_same(x->order.last_copy, x->result.last_copy);
 }
@@ -123,7 +123,7 @@ static int file_list(void *arg, const struct scanned_file *f, struct err *e)
 static struct scan scan_of(struct sender *s)
 {
 	return (struct scan){.dir = s->source,
-			     .volumes = &s->errand->order.volumes,
+			     .volumes = &s->activity->order.volumes,
 			     .mode = s->now.pass.live ? SCAN_LIVE : SCAN_IDLE,
 			     .cancel = &s->now.pass.cancel,
 			     .visit = file_list,
@@ -179,7 +179,7 @@ static void rsync_start(struct pass *p)
 	CLEANUP(strs_done) struct strs args = {0}, sources = {0};
 
 	strs_add(&args, "--rsh=" TOOL_RELAY);
-	LIST_EACH (volume, &p->errand->order.volumes) {
+	LIST_EACH (volume, &p->activity->order.volumes) {
 		*LIST_ADD(&args) = xasprintf(PASS_ROOT "/%s", volume->key);
 		*LIST_ADD(&sources) = xasprintf("%s/%s", s->source, volume->key);
 		mounts[sources.n - 1] = (struct tool_mount){.source = sources.v[sources.n - 1],
@@ -222,7 +222,7 @@ static void snapshot_on_done(void *arg, int status, int64_t taken_ns, uint64_t b
 /* The task is frozen only once the other node has answered, and at most once in an interval. */
 static void replica_begin(struct sender *s, uint64_t copy_age_ms)
 {
-	uint64_t now_ms = clock_mono_ms(), interval_ms = s->errand->order.interval_ms;
+	uint64_t now_ms = clock_mono_ms(), interval_ms = s->activity->order.interval_ms;
 	struct pass *p = &s->now.pass;
 
 	if (s->final == FINAL_DUE) {
@@ -236,7 +236,7 @@ static void replica_begin(struct sender *s, uint64_t copy_age_ms)
 		pass_work(p, source_scan, rsync_start);
 	} else {
 		pass_hold(p);
-		s->snapshot = snapshot_take(s->errand, snapshot_on_done, s);
+		s->snapshot = snapshot_take(s->activity, snapshot_on_done, s);
 	}
 }
 
@@ -246,7 +246,7 @@ static void attempt_on_message(struct pass *p, enum pass_frame type, uint64_t fi
 	struct sender *s = sender_of(p);
 
 	if (type == PASS_DONE) {
-		s->now.next_ms = s->taken_ms + p->errand->order.interval_ms;
+		s->now.next_ms = s->taken_ms + p->activity->order.interval_ms;
 		s->has_snapshot = false;
 		pass_end(p, p->suspicion.code ? &p->suspicion : NULL);
 		return;
@@ -255,7 +255,7 @@ static void attempt_on_message(struct pass *p, enum pass_frame type, uint64_t fi
 	if (sender_is(s, ORDER_REPLICATE)) {
 		replica_begin(s, second);
 	} else {
-		errand_set(p->errand, ORDER_RUNNING, NULL);
+		activity_set(p->activity, ORDER_RUNNING, NULL);
 		pass_work(p, source_scan, rsync_start);
 	}
 }
@@ -263,13 +263,13 @@ static void attempt_on_message(struct pass *p, enum pass_frame type, uint64_t fi
 static void progress_report(struct pass *p)
 {
 	struct sender *s = sender_of(p);
-	struct volume_progress *progress = &p->errand->result.progress;
+	struct volume_progress *progress = &p->activity->result.progress;
 
 	if (!p->sent) /* the scan may still be counting */
 		return;
 	progress->bytes = s->bytes + MIN_OF(p->sent, s->now.bytes);
 	progress->total = s->bytes + s->now.bytes;
-	errand_report(p->errand);
+	activity_report(p->activity);
 }
 
 static void finish_send(struct pass *p)
@@ -290,19 +290,19 @@ static void attempt_on_exited(struct pass *p)
 		finish_send(p);
 }
 
-/* ---- The errand ---- */
+/* ---- The activity ---- */
 
 static void sender_on_closed(uv_handle_t *timer)
 {
 	auto_free struct sender *s = timer->data;
-	struct errand *x = s->errand;
+	struct activity *x = s->activity;
 
 	while (s->claimed)
 		volume_claims_transferred(x->engine->volumes, x->order.volumes.v[--s->claimed].key,
 					  VOLUME_EXPORT);
 	free(s->source);
 	free(s->scans);
-	errand_end(x, s->err.code, &s->err);
+	activity_end(x, s->err.code, &s->err);
 }
 
 static void sender_end(struct sender *s, const struct err *result)
@@ -338,28 +338,28 @@ static void attempt_failed(struct sender *s, const struct err *e)
 	}
 	if (s->final != FINAL_NONE && now_ms - s->failing_ms >= LIMIT_FINAL_RETRY_MS) {
 		s->final = FINAL_OVER;
-		errand_set(s->errand, ORDER_FAILED, e);
+		activity_set(s->activity, ORDER_FAILED, e);
 		return;
 	}
 	if (e->code == PASS_FAILED && s->backoff.tries)
 		s->now.next_ms = now_ms + MIN_OF((now_ms - s->now.started_ms) * FAILURE_REST,
-						 s->errand->order.interval_ms);
+						 s->activity->order.interval_ms);
 	/* The other node often gets its order a moment later than this one. */
 	if (e->code != -EAGAIN || now_ms - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
-		errand_set(s->errand, standing ? ORDER_FAILED : ORDER_RUNNING, e);
+		activity_set(s->activity, standing ? ORDER_FAILED : ORDER_RUNNING, e);
 	attempt_schedule(s, backoff_next_ms(&s->backoff, random_u64()));
 }
 
-/* Reports which requests the standby's new generation satisfies, and schedules the next one. */
+/* Reports which requests the standby's new version satisfies, and schedules the next one. */
 static void replica_succeeded(struct sender *s)
 {
-	struct errand *x = s->errand;
+	struct activity *x = s->activity;
 
 	if (sender_is_urgent(s))
-		errand_report(x);
+		activity_report(x);
 	if (x->order.last_copy)
 		str_set(&x->result.last_copy, x->order.last_copy);
-	errand_set(x, ORDER_SUCCEEDED, NULL);
+	activity_set(x, ORDER_SUCCEEDED, NULL);
 	if (s->final == FINAL_TAKEN) {
 		s->final = FINAL_OVER;
 		x->result.final = true;
@@ -379,7 +379,7 @@ static void attempt_succeeded(struct sender *s)
 	s->last_ms = took_ms;
 	s->failing_ms = 0;
 	s->bytes += sender_is(s, ORDER_REPLICATE) ? 0 : s->now.bytes;
-	s->errand->result.progress.bytes = s->errand->result.progress.total;
+	s->activity->result.progress.bytes = s->activity->result.progress.total;
 	backoff_reset(&s->backoff);
 	if (sender_is(s, ORDER_REPLICATE))
 		replica_succeeded(s);
@@ -396,7 +396,7 @@ static void attempt_on_ended(struct pass *p)
 	s->busy = false;
 	if (p->err.code && p->err.code != PASS_FAILED)
 		(void)err_wrap(&p->err, "cannot reach the node at %s",
-			       str_or_empty(p->errand->order.peer_addr));
+			       str_or_empty(p->activity->order.peer_addr));
 	if (s->stopping)
 		sender_end(s, &(struct err){.code = -ECANCELED});
 	else if (p->err.code)
@@ -408,7 +408,7 @@ static void attempt_on_ended(struct pass *p)
 /* A move would leave another container without its data. Returns -EAGAIN if a claim must wait. */
 static int volumes_reserve(struct sender *s, struct err *e)
 {
-	const struct errand *x = s->errand;
+	const struct activity *x = s->activity;
 	bool final = sender_is(s, ORDER_SEND_FINAL);
 
 	for (size_t i = s->claimed; i < x->order.volumes.n; i++) {
@@ -417,7 +417,7 @@ static int volumes_reserve(struct sender *s, struct err *e)
 
 		engine_volume_active_users(x->engine, name, &users);
 		STRS_EACH (id, &users) {
-			if (final || !errand_is_for_group(x, container_by_id(x->engine, id)))
+			if (final || !activity_is_for_group(x, container_by_id(x->engine, id)))
 				return err_set(e, PASS_FAILED,
 					       "container %.12s is using volume %s; stop it first",
 					       id, name);
@@ -438,7 +438,7 @@ static void attempt_start(uv_timer_t *timer)
 	struct sender *s = timer->data;
 	struct err e = ERR_INIT;
 
-	s->now = (struct attempt){.pass = {.errand = s->errand,
+	s->now = (struct attempt){.pass = {.activity = s->activity,
 					   .ops = &ops,
 					   .live = sender_is(s, ORDER_SEND_LIVE),
 					   .expected = PASS_READY},
@@ -452,12 +452,12 @@ static void attempt_start(uv_timer_t *timer)
 	pass_open(&s->now.pass, NULL);
 }
 
-static void send_start(struct errand *x)
+static void send_start(struct activity *x)
 {
 	struct sender *s = x->state = xcalloc(1, sizeof *s);
-	auto_free char *dir = errand_copy_dir(x);
+	auto_free char *dir = activity_copy_dir(x);
 
-	s->errand = x;
+	s->activity = x;
 	x->result.final = false; /* the order may name other volumes now */
 	s->scans = xasprintf("%s/scans", dir);
 	if (sender_is(s, ORDER_REPLICATE)) {
@@ -475,7 +475,7 @@ static void send_start(struct errand *x)
 	attempt_schedule(s, 0);
 }
 
-static void send_stop(struct errand *x)
+static void send_stop(struct activity *x)
 {
 	const struct err why = {-ECANCELED, "the other node has stopped sending"};
 	struct sender *s = x->state;
@@ -492,7 +492,7 @@ static void send_stop(struct errand *x)
 }
 
 /* A pass in progress continues, because the next one then has only the rest to send. */
-bool replicate_finish(struct errand *x, void (*sent)(struct errand *x))
+bool replicate_finish(struct activity *x, void (*sent)(struct activity *x))
 {
 	struct sender *s = x->state;
 
@@ -508,6 +508,6 @@ bool replicate_finish(struct errand *x, void (*sent)(struct errand *x))
 	return s->final == FINAL_OVER;
 }
 
-const struct errand_action send_action = {.start = send_start, .stop = send_stop};
-const struct errand_action replicate_action = {
+const struct activity_action send_action = {.start = send_start, .stop = send_stop};
+const struct activity_action replicate_action = {
 	.start = send_start, .stop = send_stop, .standing = true, .resumes = true};

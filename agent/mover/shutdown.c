@@ -3,7 +3,7 @@
  *
  * For each slot with a standby, it announces the shutdown, waits for the writers to stop, sends a
  * final copy and returns the lease, in that order. Only the standby has to be reachable. Every step
- * looks at all errands again, so orders may change meanwhile.
+ * looks at all activities again, so orders may change meanwhile.
  */
 #include <utlist.h>
 
@@ -17,16 +17,16 @@
 
 #define STEP_MS 20
 
-/* What an errand keeps the shutdown waiting for. A later value is more important. */
+/* What an activity keeps the shutdown waiting for. A later value is more important. */
 enum shutdown_wait { WAIT_NOTHING, WAIT_MANAGERS, WAIT_COPY, WAIT_WRITERS, WAIT_STANDBY };
 
-/* Returns the slot's active errand with the action and the same peer as `x`, or NULL. */
-static struct errand *errand_beside(const struct errand *x, enum volume_action action)
+/* Returns the slot's active activity with the action and the same peer as `x`, or NULL. */
+static struct activity *activity_beside(const struct activity *x, enum volume_action action)
 {
-	struct errand *other;
+	struct activity *other;
 
-	DL_FOREACH (x->engine->mover->state->errands, other)
-		if (other->phase == ERRAND_ACTIVE && other->order.action == action &&
+	DL_FOREACH (x->engine->mover->state->activities, other)
+		if (other->phase == ACTIVITY_ACTIVE && other->order.action == action &&
 		    str_same(other->order.slot_id, x->order.slot_id) &&
 		    str_same(other->order.peer, x->order.peer))
 			break;
@@ -34,7 +34,7 @@ static struct errand *errand_beside(const struct errand *x, enum volume_action a
 }
 
 /* Returns whether the standby has stored the announcement, or has had its time to. */
-static bool holder_has_announced(struct errand *x)
+static bool holder_has_announced(struct activity *x)
 {
 	const struct mover_shutdown *s = x->engine->mover->state->shutdown;
 
@@ -43,21 +43,21 @@ static bool holder_has_announced(struct errand *x)
 }
 
 /* Returns the lease at once, before the leader can withdraw the order of the copy. */
-static void replica_on_final(struct errand *x)
+static void replica_on_final(struct activity *x)
 {
-	struct errand *holder = errand_beside(x, ORDER_HOLD_LEASE);
+	struct activity *holder = activity_beside(x, ORDER_HOLD_LEASE);
 
 	if (holder)
 		lease_hold_return(holder);
 }
 
 /* Advances an ORDER_REPLICATE, which the leader withdraws once it has recorded the final copy. */
-static enum shutdown_wait replica_step(struct errand *x)
+static enum shutdown_wait replica_step(struct activity *x)
 {
-	struct errand *holder = errand_beside(x, ORDER_HOLD_LEASE);
+	struct activity *holder = activity_beside(x, ORDER_HOLD_LEASE);
 
-	if (x->phase != ERRAND_ACTIVE) /* it is being restarted, unless it has no link */
-		return errand_is_unfinished(x) && errand_link(x) ? WAIT_COPY : WAIT_NOTHING;
+	if (x->phase != ACTIVITY_ACTIVE) /* it is being restarted, unless it has no link */
+		return activity_is_unfinished(x) && activity_link(x) ? WAIT_COPY : WAIT_NOTHING;
 	if (holder && !holder_has_announced(holder))
 		return WAIT_STANDBY;
 	if (!engine_writers_have_stopped(x->engine, &x->order.volumes))
@@ -68,27 +68,27 @@ static enum shutdown_wait replica_step(struct errand *x)
 }
 
 /* Advances an ORDER_HOLD_LEASE, which is gone once the failover has ended. */
-static enum shutdown_wait holder_step(struct errand *x)
+static enum shutdown_wait holder_step(struct activity *x)
 {
 	if (x->result.shutdown == LEASE_RETURNED)
 		return WAIT_MANAGERS;
-	if (x->phase != ERRAND_ACTIVE)
+	if (x->phase != ACTIVITY_ACTIVE)
 		return WAIT_NOTHING;
 	if (!holder_has_announced(x))
 		return WAIT_STANDBY;
 	/* A held slot has no order for copies until the leader has ended its operation. */
-	return errand_beside(x, ORDER_REPLICATE) ? WAIT_NOTHING : WAIT_MANAGERS;
+	return activity_beside(x, ORDER_REPLICATE) ? WAIT_NOTHING : WAIT_MANAGERS;
 }
 
-static enum shutdown_wait errand_step(struct errand *x)
+static enum shutdown_wait activity_step(struct activity *x)
 {
 	if (x->order.action == ORDER_REPLICATE)
 		return replica_step(x);
 	if (x->order.action == ORDER_HOLD_LEASE)
 		return holder_step(x);
-	if (x->order.action == ORDER_GRANT_LEASE && x->phase == ERRAND_ACTIVE)
+	if (x->order.action == ORDER_GRANT_LEASE && x->phase == ACTIVITY_ACTIVE)
 		lease_grant_shutdown(x);
-	return errand_is_saved(x) ? WAIT_NOTHING : WAIT_MANAGERS;
+	return activity_is_saved(x) ? WAIT_NOTHING : WAIT_MANAGERS;
 }
 
 static void shutdown_step(uv_timer_t *timer)
@@ -97,10 +97,10 @@ static void shutdown_step(uv_timer_t *timer)
 	struct mover_shutdown *s = m->shutdown;
 	enum shutdown_wait wait = WAIT_NOTHING;
 	uint64_t now = uv_now(s->timer.loop);
-	struct errand *x;
+	struct activity *x;
 
-	DL_FOREACH (m->errands, x) {
-		enum shutdown_wait own = errand_step(x);
+	DL_FOREACH (m->activities, x) {
+		enum shutdown_wait own = activity_step(x);
 
 		wait = MAX_OF(wait, own);
 	}
@@ -113,8 +113,8 @@ static void shutdown_step(uv_timer_t *timer)
 	if (wait != WAIT_NOTHING && now < s->busy_ms + LIMIT_SHUTDOWN_REPORT_MS &&
 	    now < s->writing_ms + LIMIT_SHUTDOWN_COPY_MS)
 		return;
-	DL_FOREACH (m->errands, x)
-		if (x->order.action == ORDER_REPLICATE && errand_is_unfinished(x) &&
+	DL_FOREACH (m->activities, x)
+		if (x->order.action == ORDER_REPLICATE && activity_is_unfinished(x) &&
 		    !x->result.final)
 			log_warn("the standby of %s.%llu has no last copy, so the slot will wait "
 				 "for this node",

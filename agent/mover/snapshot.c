@@ -18,7 +18,7 @@
 #define LITTLE_WORK (32ull << 20) /* see struct mirror; another live pass would gain little */
 
 struct snapshot {
-	struct errand *x;
+	struct activity *x;
 	snapshot_done done;
 	void *arg;
 	char *from, *to, *scan_file;
@@ -201,9 +201,9 @@ static void live_done(struct job *j)
 					  snapshot_frozen, s);
 }
 
-struct snapshot *snapshot_take(struct errand *x, snapshot_done done, void *arg)
+struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg)
 {
-	auto_free char *dir = errand_copy_dir(x);
+	auto_free char *dir = activity_copy_dir(x);
 	struct snapshot *s = xcalloc(1, sizeof *s);
 
 	*s = (struct snapshot){.x = x,

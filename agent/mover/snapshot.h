@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/mover/errand.h"
+#include "agent/mover/activity.h"
 
 struct snapshot;
 
@@ -15,6 +15,6 @@ typedef void (*snapshot_done)(void *arg, int status, int64_t taken_ns, uint64_t 
  * keeps its inode and ctime there, and every other one gets a new ctime. `done` is called once,
  * never synchronously. After a failure, the snapshot is inconsistent until the next success.
  */
-struct snapshot *snapshot_take(struct errand *x, snapshot_done done, void *arg);
+struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg);
 /* Ends it early. `done` is still called. */
 void snapshot_cancel(struct snapshot *s);

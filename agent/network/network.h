@@ -11,7 +11,7 @@
 #include "agent/network/endpoint/container.h"
 
 /*
- * Opens the database, creates the predefined networks and starts removing leftovers of a crash.
+ * Opens the database, creates the predefined networks and starts cleaning up after a crash.
  * Blocks. Call it before any container is started or reconnected.
  *
  * `outdated` reports that a running container's endpoints or hosts file no longer match what it

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "agent/network/endpoint/endpoint.h"
-#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_registrations.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
@@ -45,7 +45,7 @@ static void networks_free(struct networks *nets)
 		hostnet_drop(net);
 	engine_watch_remove(nets->engine, &nets->mesh_watch);
 	mesh_free(nets);
-	leases_free(nets);
+	registrations_free(nets);
 	encryption_free(nets->encryption);
 	tunnel_tester_free(nets->tunnel_tester);
 	db_close(nets->db);
@@ -388,8 +388,8 @@ int networks_open(struct engine *engine,
 		networks_free(nets);
 		return rc;
 	}
-	networks_timer_open(nets, &nets->lease_timer);
-	leases_open(nets);
+	networks_timer_open(nets, &nets->registration_timer);
+	registrations_open(nets);
 	networks_timer_open(nets, &nets->save);
 	networks_timer_open(nets, &nets->defer);
 	networks_timer_open(nets, &nets->tick);
@@ -445,7 +445,7 @@ static void networks_idle(struct networks *nets)
 		return;
 	uv_close((uv_handle_t *)&nets->tick, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->flow_cleanup.pause, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
+	uv_close((uv_handle_t *)&nets->registration_timer, networks_on_handle_closed);
 	encryption_close(nets, networks_on_handle_closed);
 	tunnel_tester_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->save, networks_on_handle_closed);

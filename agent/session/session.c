@@ -241,14 +241,15 @@ static void session_data_read(struct session_client *c, const struct frame_view 
 	table_done(&data_request_table, &r);
 }
 
-static void lease_list_read(struct session_client *c, const struct frame_view *f)
+static void registration_list_read(struct session_client *c, const struct frame_view *f)
 {
-	struct lease_list l = {0};
+	struct registration_list l = {0};
 
-	if (!c->config.ops->leases || !session_frame_read(c, f, &lease_list_table, &l))
+	if (!c->config.ops->registrations ||
+	    !session_frame_read(c, f, &registration_list_table, &l))
 		return;
-	c->config.ops->leases(c->config.arg, &l);
-	table_done(&lease_list_table, &l);
+	c->config.ops->registrations(c->config.arg, &l);
+	table_done(&registration_list_table, &l);
 }
 
 static void order_read(struct session_client *c, const struct frame_view *f)
@@ -390,8 +391,8 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 	case SESSION_MEASURE:
 		measure_read(c, f);
 		break;
-	case SESSION_LEASES:
-		lease_list_read(c, f);
+	case SESSION_REGISTRATIONS:
+		registration_list_read(c, f);
 		break;
 	case SESSION_TRACE:
 		trace_note_read(c, f);
@@ -605,10 +606,10 @@ void session_client_usage(struct session_client *c, const struct usage_report *r
 		session_message_send(c, SESSION_USAGE, &usage_report_table, r);
 }
 
-void session_client_leases(struct session_client *c, const struct lease_requests *w)
+void session_client_registrations(struct session_client *c, const struct registration_requests *w)
 {
 	if (c->state == CLIENT_OPEN)
-		session_message_send(c, SESSION_LEASES, &lease_requests_table, w);
+		session_message_send(c, SESSION_REGISTRATIONS, &registration_requests_table, w);
 }
 
 int session_client_share(struct session_client *c, const struct share_report *r)

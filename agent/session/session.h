@@ -62,8 +62,8 @@ struct session_client_ops {
 	void (*data)(void *arg, const struct data_request *r);
 	/* Delivers an image sharing order (model/wire/share.h). May be NULL. */
 	void (*share)(void *arg, const struct share_order *o);
-	/* Delivers all of this node's leases (model/swarm/lease.h). May be NULL. */
-	void (*leases)(void *arg, const struct lease_list *l);
+	/* Delivers all of this node's registrations (model/swarm/registration.h). May be NULL. */
+	void (*registrations)(void *arg, const struct registration_list *l);
 	/* Delivers all of this node's volume orders, which are wiped after the call. May be NULL.
 	 */
 	void (*volumes)(void *arg, const struct volume_orders *o);
@@ -108,8 +108,8 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 void session_client_measured(struct session_client *c, const struct session_measured *m);
 /* Sends the requested usage report, or drops it without a session or under backpressure. */
 void session_client_usage(struct session_client *c, const struct usage_report *r);
-/* Sends lease requests, or drops them without a session. The caller retries. */
-void session_client_leases(struct session_client *c, const struct lease_requests *w);
+/* Sends registration requests, or drops them without a session. The caller retries. */
+void session_client_registrations(struct session_client *c, const struct registration_requests *w);
 /* Sends results, or drops them without a session. The caller repeats them in the next one. */
 void session_client_volumes(struct session_client *c, const struct volume_results *r);
 /* Sends a report, or drops it without a session. Returns -ENOTSUP if the manager is too old. */

@@ -16,7 +16,7 @@
 
 #define OBJECTS_AT_ONCE 2000 /* read in one event-loop iteration */
 
-static const enum object_kind holder_kinds[] = {KIND_SERVICE, KIND_TASK, KIND_LEASE};
+static const enum object_kind holder_kinds[] = {KIND_SERVICE, KIND_TASK, KIND_REGISTRATION};
 
 struct counting {
 	struct buf json;
@@ -58,12 +58,12 @@ static void object_count(struct counting *c, const struct object *o)
 {
 	const struct service *s = (const struct service *)o;
 	const struct task *t = (const struct task *)o;
-	const struct lease *l = (const struct lease *)o;
+	const struct registration *l = (const struct registration *)o;
 
 	if (o->kind == KIND_SERVICE) {
 		LIST_EACH (vip, &s->endpoint.vips)
 			address_count(c, vip->network, vip->address);
-	} else if (o->kind == KIND_LEASE) {
+	} else if (o->kind == KIND_REGISTRATION) {
 		STRS_EACH (address, &l->addresses)
 			address_count(c, l->network, address);
 	} else if (!task_is_over(t)) {

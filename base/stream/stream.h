@@ -42,7 +42,7 @@ enum stream_purpose {
 	STREAM_CALL = 7,     /* between generations of a swarm (model/wire/call.h) */
 	STREAM_IMAGE = 8,    /* image download from another node */
 	STREAM_UI = 9,       /* one connection from a worker's proxy to the web UI */
-	STREAM_VOLUME = 10,  /* a copy of volumes, or their lease (agent/mover/errand.h) */
+	STREAM_VOLUME = 10,  /* a copy of volumes, or their lease (agent/mover/activity.h) */
 };
 
 /* Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. */

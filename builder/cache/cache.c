@@ -1,5 +1,5 @@
 /*
- * Opening and closing the build cache, and its leases. See cache.h.
+ * Opening and closing the build cache, and its handles. See cache.h.
  *
  * The cache is read from disk when it is first needed, so a daemon that never builds has no files,
  * memory or thread for it.
@@ -168,7 +168,7 @@ void build_cache_close(struct build_cache *cache)
 	free(cache);
 }
 
-int build_lease_open(struct build_cache *cache, struct build_lease **ret, struct err *e)
+int cache_handle_open(struct build_cache *cache, struct cache_handle **ret, struct err *e)
 {
 	auto_cache_lock *held = cache_lock(cache);
 	int rc = cache_load(held, e);
@@ -177,33 +177,33 @@ int build_lease_open(struct build_cache *cache, struct build_lease **ret, struct
 		return rc;
 	*ret = xcalloc(1, sizeof **ret);
 	(*ret)->cache = cache;
-	DL_APPEND(cache->leases, *ret);
+	DL_APPEND(cache->handles, *ret);
 	return 0;
 }
 
-void build_lease_close(struct build_lease *lease)
+void cache_handle_close(struct cache_handle *handle)
 {
 	auto_cache_lock *held = NULL;
 
-	if (!lease)
+	if (!handle)
 		return;
-	lease_steps_done(lease);
-	held = cache_lock(lease->cache);
-	DL_DELETE(held->leases, lease);
-	LIST_EACH (layer, &lease->layers) {
+	cache_handle_steps_done(handle);
+	held = cache_lock(handle->cache);
+	DL_DELETE(held->handles, handle);
+	LIST_EACH (layer, &handle->layers) {
 		assert((*layer)->n_users > 0);
 		(*layer)->n_users--;
 		cache_layer_release(held, *layer);
 	}
-	LIST_EACH (used, &lease->dirs) {
+	LIST_EACH (used, &handle->dirs) {
 		struct dir_entry *dir = dir_entry_find(held, used->id);
 
 		if (dir)
-			dir->n_leases--;
+			dir->n_handles--;
 	}
 	cache_schedule(held, 0);
-	free(lease->layers.v);
-	free(lease->dirs.v);
-	strs_done(&lease->revoked);
-	free(lease);
+	free(handle->layers.v);
+	free(handle->dirs.v);
+	strs_done(&handle->revoked);
+	free(handle);
 }

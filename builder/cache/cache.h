@@ -2,7 +2,7 @@
  * The build cache: the results of steps, and directories that are kept between builds.
  *
  * A state is a root file system, that is, a chain of layers in the image store. A record maps a
- * cache key to a state and keeps its layers. A lease belongs to one build and protects everything
+ * cache key to a state and keeps its layers. A handle belongs to one build and protects everything
  * that the build has used from removal. All functions block, and any thread may call them.
  *
  * A step's layer is a draft if its files have other times than its tar, or if its parent is a
@@ -15,9 +15,9 @@
 #include "runtime/image/store/store.h"
 
 struct build_cache;
-struct build_lease;
+struct cache_handle;
 
-/* A plain value, valid as long as the lease that returned it. Zeroed, it is the empty state. */
+/* A plain value, valid as long as the handle that returned it. Zeroed, it is the empty state. */
 struct build_state {
 	char chain[DIGEST_TEXT_LEN + 1];    /* its top layer's chain ID or draft ID, or "" */
 	int64_t layer;                      /* that layer's number in the store */
@@ -33,7 +33,7 @@ struct build_state {
 /* Only allocates: the first use reads the cache. `max_bytes` is as for build_cache_limit(). */
 int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_cache **ret,
 		     struct err *e);
-void build_cache_close(struct build_cache *cache); /* all leases must be closed */
+void build_cache_close(struct build_cache *cache); /* all handles must be closed */
 /*
  * Sets the size above which entries are evicted: 0 for the default, or -1 for no
  * limit. This does not block.
@@ -73,78 +73,80 @@ int build_cache_usage(struct build_cache *cache, const struct build_prune *which
 int build_cache_prune(struct build_cache *cache, const struct build_prune *which,
 		      struct build_usages *ret, struct err *e);
 
-/* ---- Leases and states ---- */
+/* ---- Handles and states ---- */
 
-int build_lease_open(struct build_cache *cache, struct build_lease **ret, struct err *e);
-/* Releases everything that the lease holds, and evicts entries if the cache is over its limit. */
-void build_lease_close(struct build_lease *lease);
+int cache_handle_open(struct build_cache *cache, struct cache_handle **ret, struct err *e);
+/* Releases everything that the handle holds, and evicts entries if the cache is over its limit. */
+void cache_handle_close(struct cache_handle *handle);
 
 /* Returns the state of an image, given its full ID, or -ENOENT. */
-int lease_image(struct build_lease *lease, const char *id, struct build_state *ret, struct err *e);
+int cache_handle_image(struct cache_handle *handle, const char *id, struct build_state *ret,
+		       struct err *e);
 /* Returns 1 and the state with this chain ID, or 0 if the store lacks it. */
-int lease_chain(struct build_lease *lease, const char *chain, struct build_state *ret,
-		struct err *e);
+int cache_handle_chain(struct cache_handle *handle, const char *chain, struct build_state *ret,
+		       struct err *e);
 /* Appends the state's diff IDs, bottom first. */
-int lease_diff_ids(struct build_lease *lease, const struct build_state *state, struct strs *ret,
-		   struct err *e);
+int cache_handle_diff_ids(struct cache_handle *handle, const struct build_state *state,
+			  struct strs *ret, struct err *e);
 /*
- * Makes the lease's later mounts of this state, and its workspaces on it, show the times that the
+ * Makes the handle's later mounts of this state, and its workspaces on it, show the times that the
  * steps wrote. Otherwise they may show those of the tars. If a layer has been exported, the files
  * whose times differ are copied, once for all builds.
  */
-int lease_exact_times(struct build_lease *lease, const struct build_state *state,
-		      struct cancel *cancel, struct err *e);
-/* Declares that no step uses the lease's mounts any more, so that exports need not copy files. */
-void lease_steps_done(struct build_lease *lease);
+int cache_handle_exact_times(struct cache_handle *handle, const struct build_state *state,
+			     struct cancel *cancel, struct err *e);
+/* Declares that no step uses the handle's mounts any more, so that exports need not copy files. */
+void cache_handle_steps_done(struct cache_handle *handle);
 /*
  * Returns the state whose files are those of the tars, which is the one that an image can use. The
- * files are moved there, or copied if the steps of any lease use them.
+ * files are moved there, or copied if the steps of any handle use them.
  */
-int lease_export(struct build_lease *lease, const struct build_state *state, struct cancel *cancel,
-		 struct build_state *ret, struct err *e);
+int cache_handle_export(struct cache_handle *handle, const struct build_state *state,
+			struct cancel *cancel, struct build_state *ret, struct err *e);
 /*
  * Continues `parent` with the state `imported`, which a step has produced on another host and whose
  * tars have lost the exact times. Its new files get times that keep them newer than those of
  * `parent`. `epoch_s` is as for workspace_commit().
  */
-int lease_import(struct build_lease *lease, const struct build_state *parent,
-		 const struct build_state *imported, const int64_t *epoch_s,
-		 struct build_state *ret, struct err *e);
+int cache_handle_import(struct cache_handle *handle, const struct build_state *parent,
+			const struct build_state *imported, const int64_t *epoch_s,
+			struct build_state *ret, struct err *e);
 /*
  * Mounts the state read-only, without attaching it anywhere, and returns its root in `*ret_root`,
  * which the caller closes. Appends its directories, topmost first and at least two, to `ret_layers`
  * unless that is NULL.
  */
-int lease_mount(struct build_lease *lease, const struct build_state *state, int *ret_root,
-		struct strs *ret_layers, struct err *e);
+int cache_handle_mount(struct cache_handle *handle, const struct build_state *state, int *ret_root,
+		       struct strs *ret_layers, struct err *e);
 /*
  * Puts the top layer of `top`, which may be the empty state, on `parent`. Its files are shared if a
  * build on this host created them, and copied otherwise.
  */
-int lease_stack(struct build_lease *lease, const struct build_state *parent,
-		const struct build_state *top, struct build_state *ret, struct err *e);
+int cache_handle_stack(struct cache_handle *handle, const struct build_state *parent,
+		       const struct build_state *top, struct build_state *ret, struct err *e);
 /* Exports `state`, and merges its layers above its ancestor `base` into one. */
-int lease_squash(struct build_lease *lease, const struct build_state *base,
-		 const struct build_state *state, struct build_state *ret, struct err *e);
+int cache_handle_squash(struct cache_handle *handle, const struct build_state *base,
+			const struct build_state *state, struct build_state *ret, struct err *e);
 
 /* ---- Records ---- */
 
 /* Returns 1 and the state that is recorded under `key`, or 0. A hit counts as a use. */
-int lease_lookup(struct build_lease *lease, const char *key, struct build_state *ret,
-		 struct err *e);
+int cache_handle_lookup(struct cache_handle *handle, const char *key, struct build_state *ret,
+			struct err *e);
 /* Records the state, with its time, under `key`, and replaces an earlier record. */
-int lease_record(struct build_lease *lease, const char *key, const struct build_state *state,
-		 const char *description, struct err *e);
+int cache_handle_record(struct cache_handle *handle, const char *key,
+			const struct build_state *state, const char *description, struct err *e);
 /* Like these two, for a record that also holds a text. `*ret_text` may be NULL; free it. */
-int lease_lookup_text(struct build_lease *lease, const char *key, struct build_state *ret,
-		      char **ret_text, struct err *e);
-int lease_record_text(struct build_lease *lease, const char *key, const struct build_state *state,
-		      const char *description, const char *text, struct err *e);
+int cache_handle_lookup_text(struct cache_handle *handle, const char *key, struct build_state *ret,
+			     char **ret_text, struct err *e);
+int cache_handle_record_text(struct cache_handle *handle, const char *key,
+			     const struct build_state *state, const char *description,
+			     const char *text, struct err *e);
 /*
- * Removes the records whose text contains `tag`. The other leases that are open now may have used
+ * Removes the records whose text contains `tag`. The other handles that are open now may have used
  * what the tag stands for, so their later records with it are discarded too.
  */
-int lease_revoke(struct build_lease *lease, const char *tag, struct err *e);
+int cache_handle_revoke(struct cache_handle *handle, const char *tag, struct err *e);
 
 /*
  * The description of a pulled image's record is this prefix and the image's full name. The record
@@ -156,7 +158,7 @@ int lease_revoke(struct build_lease *lease, const char *tag, struct err *e);
 
 /* The directories of a writable overlay on top of a state. */
 struct build_workspace {
-	struct build_lease *lease;
+	struct cache_handle *handle;
 	struct build_state parent;
 	char *dir; /* an absolute path with free space for the step's other temporary files */
 	char *upper, *work; /* below `dir` */
@@ -164,7 +166,7 @@ struct build_workspace {
 	struct strs lowers; /* topmost first; at least one */
 };
 
-int workspace_open(struct build_lease *lease, const struct build_state *parent,
+int workspace_open(struct cache_handle *handle, const struct build_state *parent,
 		   struct build_workspace *ret, struct err *e);
 /* Mounts the overlay without attaching it anywhere. Close `*ret_root` before committing. */
 int workspace_mount(struct build_workspace *w, int *ret_root, struct err *e);
@@ -200,7 +202,7 @@ struct cache_dir_options {
 	const char *key; /* any text; NULL for a temporary directory that is removed on closing */
 	const char *description;
 	enum cache_sharing sharing;
-	bool reset; /* drop the earlier ones, if this is the lease's first use of the key */
+	bool reset; /* drop the earlier ones, if this is the handle's first use of the key */
 	bool drop_if_crashed; /* drop it if the daemon is killed; implied for all but mounts */
 };
 
@@ -212,7 +214,7 @@ struct cache_dir {
 	int64_t size; /* its size in bytes, if the user sets it; -1 to have it measured */
 };
 
-int cache_dir_open(struct build_lease *lease, const struct cache_dir_options *options,
+int cache_dir_open(struct cache_handle *handle, const struct cache_dir_options *options,
 		   struct cancel *cancel, struct cache_dir **ret, struct err *e);
 /* Marks a fresh directory as initialized. One that is closed without this call is removed. */
 void cache_dir_ready(struct cache_dir *dir);

@@ -33,7 +33,7 @@ struct cache_layer {
 	struct cache_record *records; /* oldest first */
 	size_t n_children;
 	size_t n_drafts;         /* whose files have moved here */
-	size_t n_users;          /* references from leases */
+	size_t n_users;          /* references from handles */
 	bool kept;               /* it is on disk, and the store keeps it across restarts */
 	struct cache_item *item; /* only while a listing exists */
 	UT_hash_handle hh;
@@ -55,7 +55,7 @@ struct dir_entry {
 	struct cache_stamp stamp;
 	int64_t size;
 	uint64_t n_closed, measured_at; /* `size` is current if they are equal */
-	size_t n_open, n_leases;
+	size_t n_open, n_handles;
 	bool drop_if_crashed;
 	bool exclusive; /* its user does not share it */
 	bool ready;     /* it is initialized */
@@ -79,7 +79,7 @@ struct build_cache {
 	struct cache_layer *layers;   /* by chain ID */
 	struct cache_record *records; /* by key */
 	struct dir_entry *dirs;       /* oldest first */
-	struct build_lease *leases;
+	struct cache_handle *handles;
 	bool marked; /* the marker on disk says that this process modifies directories */
 
 	pthread_t worker;
@@ -90,26 +90,26 @@ struct build_cache {
 };
 
 /* A directory that a build has used. */
-struct lease_dir {
+struct cache_handle_dir {
 	char id[ID_CLUSTER_LEN + 1];
 	char key[DIGEST_TEXT_LEN + 1];
 };
 
 /* A copy of a draft's files with their exact times. */
-struct lease_copy {
+struct cache_handle_copy {
 	const struct cache_layer *draft;
 	bool whole; /* it replaces the layer, instead of being mounted on top of it */
 	struct cache_dir *dir;
 };
 
-struct build_lease {
+struct cache_handle {
 	struct build_cache *cache;
 	LIST_OF(struct cache_layer *) layers;
-	LIST_OF(struct lease_dir) dirs;
-	LIST_OF(struct lease_copy) copies;
+	LIST_OF(struct cache_handle_dir) dirs;
+	LIST_OF(struct cache_handle_copy) copies;
 	LIST_OF(ino_t) families; /* of the drafts whose own files it uses */
-	struct strs revoked;     /* the tags that other leases have revoked since it was opened */
-	struct build_lease *prev, *next;
+	struct strs revoked;     /* the tags that other handles have revoked since it was opened */
+	struct cache_handle *prev, *next;
 };
 
 /* ---- cache.c ---- */
@@ -165,7 +165,7 @@ int index_flush(struct build_cache *cache, struct err *e);
 /* Finds a layer, or adds it and its ancestors from the store. Returns 1, 0 if absent, or -errno. */
 int cache_layer_get(struct build_cache *cache, const char *chain, struct cache_layer **ret,
 		    struct err *e);
-/* Returns whether other layers or leases refer to the layer. */
+/* Returns whether other layers or handles refer to the layer. */
 bool cache_layer_is_needed(const struct cache_layer *layer);
 /* Removes a layer that is not needed, with its records. */
 void cache_layer_remove(struct build_cache *cache, struct cache_layer *layer);
@@ -180,8 +180,9 @@ void cache_record_free(struct build_cache *cache, struct cache_record *record);
 void cache_record_release(struct build_cache *cache, struct cache_record *record);
 /* Removes the records of the images that were pulled by this name; see cached_watch_removals(). */
 void cache_remove_pulled(struct build_cache *cache, const char *name);
-/* Returns a leased state's layer, or NULL if it is empty. Its chain is constant. Takes the lock. */
-struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state);
+/* Returns a held state's layer, or NULL if it is empty. Its chain is constant. Takes the lock. */
+struct cache_layer *cache_handle_layer(struct cache_handle *handle,
+				       const struct build_state *state);
 
 /* ---- workspace.c: these take the lock themselves ---- */
 
@@ -190,7 +191,9 @@ struct cache_layer *lease_layer(struct build_lease *lease, const struct build_st
 
 /* Opens the directory that will become the layer's. Returns a descriptor or -errno. */
 int workspace_layer_open(const struct build_workspace *w, struct err *e);
-/* Moves the complete layer into the store under the ID `layer->chain`, and leases it. */
+/*
+ * Moves the complete layer into the store under the ID `layer->chain`, and adds it to the handle.
+ */
 int workspace_publish(struct build_workspace *w, struct cached_layer *layer,
 		      struct build_state *ret, struct err *e);
 
@@ -203,10 +206,12 @@ char *layer_path(const struct build_cache *cache, const struct cache_layer *laye
 /* Reads the state of a new entry from the disk. Returns 1, 0 if its files are lost, or -errno. */
 int draft_load(struct build_cache *cache, struct cache_layer *draft, struct err *e);
 /* The rest take the lock themselves. */
-/* Returns the layer that has the files of `layer`, and keeps them there for the lease's steps. */
-const struct cache_layer *lease_files(struct build_lease *lease, const struct cache_layer *layer);
+/* Returns the layer that has the files of `layer`, and keeps them there for the handle's steps. */
+const struct cache_layer *cache_handle_files(struct cache_handle *handle,
+					     const struct cache_layer *layer);
 /* Appends the directories that a mount of `top` needs, topmost first. `top` may be NULL. */
-void lease_lowers(struct build_lease *lease, const struct cache_layer *top, struct strs *ret);
+void cache_handle_lowers(struct cache_handle *handle, const struct cache_layer *top,
+			 struct strs *ret);
 /* Gives the directories that a step has copied up from exported drafts their exact times. */
 int drafts_restore_dirs(const struct build_workspace *w, struct err *e);
 /* Marks the empty workspace as a draft whose files are in its exported layer. */

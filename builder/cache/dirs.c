@@ -80,7 +80,7 @@ void dir_entry_remove(struct build_cache *cache, struct dir_entry *dir)
 
 /* One call of cache_dir_open(). */
 struct opening {
-	struct build_lease *lease;
+	struct cache_handle *handle;
 	const struct cache_dir_options *options;
 	char key[DIGEST_TEXT_LEN + 1];
 	bool canceled;
@@ -89,7 +89,7 @@ struct opening {
 static void opening_cancel(void *arg)
 {
 	struct opening *o = arg;
-	auto_cache_lock *held = cache_lock(o->lease->cache);
+	auto_cache_lock *held = cache_lock(o->handle->cache);
 
 	o->canceled = true;
 	pthread_cond_broadcast(&held->dir_changed);
@@ -100,12 +100,12 @@ static void opening_reset(struct opening *o)
 {
 	struct dir_entry *dir, *next;
 
-	LIST_EACH (used, &o->lease->dirs)
+	LIST_EACH (used, &o->handle->dirs)
 		if (strcmp(used->key, o->key) == 0)
 			return;
-	DL_FOREACH_SAFE (o->lease->cache->dirs, dir, next)
+	DL_FOREACH_SAFE (o->handle->cache->dirs, dir, next)
 		if (strcmp(dir->key, o->key) == 0)
-			dir_entry_remove(o->lease->cache, dir);
+			dir_entry_remove(o->handle->cache, dir);
 }
 
 /* Returns a directory that can be used now. If there is none, says whether to wait for one. */
@@ -114,7 +114,7 @@ static struct dir_entry *opening_choose(const struct opening *o, bool *ret_wait)
 	enum cache_sharing sharing = o->options->sharing;
 
 	*ret_wait = false;
-	for (struct dir_entry *dir = o->lease->cache->dirs; dir; dir = dir->next) {
+	for (struct dir_entry *dir = o->handle->cache->dirs; dir; dir = dir->next) {
 		bool sharable = sharing == CACHE_SHARED && !dir->exclusive;
 
 		if (strcmp(dir->key, o->key) != 0)
@@ -133,10 +133,10 @@ static int opening_create(const struct opening *o, struct dir_entry **ret, struc
 	struct dir_entry *dir;
 
 	id_cluster(id);
-	path = dir_path(o->lease->cache, id);
+	path = dir_path(o->handle->cache, id);
 	if (mkdir(path, 0755) < 0)
 		return err_sys(e, "cannot create directory %s", path);
-	dir = dir_entry_add(o->lease->cache, id);
+	dir = dir_entry_add(o->handle->cache, id);
 	memcpy(dir->key, o->key, sizeof dir->key);
 	dir->type = o->options->type;
 	/* An interrupted transfer would leave files that pass for complete. */
@@ -148,9 +148,9 @@ static int opening_create(const struct opening *o, struct dir_entry **ret, struc
 
 static int opening_run(struct opening *o, struct dir_handle *h, struct err *e)
 {
-	auto_cache_lock *held = cache_lock(o->lease->cache);
+	auto_cache_lock *held = cache_lock(o->handle->cache);
 	struct dir_entry *dir;
-	struct lease_dir *used;
+	struct cache_handle_dir *used;
 	bool wait;
 	int rc = dirs_mark(held, e);
 
@@ -166,10 +166,10 @@ static int opening_run(struct opening *o, struct dir_handle *h, struct err *e)
 	if (!dir && (rc = opening_create(o, &dir, e)) < 0)
 		return rc;
 	dir->n_open++;
-	dir->n_leases++;
+	dir->n_handles++;
 	dir->exclusive = o->options->sharing != CACHE_SHARED;
 	cache_stamp_use(&dir->stamp);
-	used = LIST_ADD(&o->lease->dirs);
+	used = LIST_ADD(&o->handle->dirs);
 	memcpy(used->id, dir->id, sizeof used->id);
 	memcpy(used->key, dir->key, sizeof used->key);
 	h->entry = dir;
@@ -178,13 +178,13 @@ static int opening_run(struct opening *o, struct dir_handle *h, struct err *e)
 	return 0;
 }
 
-static int dir_open_keyed(struct build_lease *lease, const struct cache_dir_options *options,
+static int dir_open_keyed(struct cache_handle *handle, const struct cache_dir_options *options,
 			  struct cancel *cancel, struct dir_handle *h, struct err *e)
 {
 	auto_free char *text =
 		xasprintf("%s%d %s", options->type == CACHE_DIR_MOUNT ? MOUNT_VERSION : "",
 			  options->type, options->key);
-	struct opening o = {.lease = lease, .options = options};
+	struct opening o = {.handle = handle, .options = options};
 	struct cancel_watch watch = {0};
 	int rc;
 
@@ -195,15 +195,15 @@ static int dir_open_keyed(struct build_lease *lease, const struct cache_dir_opti
 	return rc;
 }
 
-int cache_dir_open(struct build_lease *lease, const struct cache_dir_options *options,
+int cache_dir_open(struct cache_handle *handle, const struct cache_dir_options *options,
 		   struct cancel *cancel, struct cache_dir **ret, struct err *e)
 {
 	struct dir_handle *h = xcalloc(1, sizeof *h);
 	int rc;
 
-	h->cache = lease->cache;
+	h->cache = handle->cache;
 	h->dir = (struct cache_dir){.fd = -1, .fresh = true, .size = -1};
-	rc = options->key ? dir_open_keyed(lease, options, cancel, h, e)
+	rc = options->key ? dir_open_keyed(handle, options, cancel, h, e)
 			  : cached_scratch_new(h->cache->store, &h->dir.path, e);
 	if (rc < 0) {
 		free(h);

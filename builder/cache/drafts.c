@@ -81,34 +81,35 @@ int draft_mark_moved(const struct build_workspace *w, struct err *e)
 
 /* ---- Using a draft's files ---- */
 
-static bool lease_uses(const struct build_lease *lease, const struct cache_layer *draft)
+static bool cache_handle_uses(const struct cache_handle *handle, const struct cache_layer *draft)
 {
-	LIST_EACH (family, &lease->families)
+	LIST_EACH (family, &handle->families)
 		if (*family == draft->family)
 			return true;
 	return false;
 }
 
-const struct cache_layer *lease_files(struct build_lease *lease, const struct cache_layer *layer)
+const struct cache_layer *cache_handle_files(struct cache_handle *handle,
+					     const struct cache_layer *layer)
 {
-	struct build_cache *cache = cache_lock(lease->cache);
+	struct build_cache *cache = cache_lock(handle->cache);
 
 	if (layer->moved_to)
 		layer = layer->moved_to;
-	else if (layer_is_draft(layer) && !lease_uses(lease, layer))
-		*LIST_ADD(&lease->families) = layer->family;
+	else if (layer_is_draft(layer) && !cache_handle_uses(handle, layer))
+		*LIST_ADD(&handle->families) = layer->family;
 	cache_unlock_at(&cache);
 	return layer;
 }
 
-void lease_steps_done(struct build_lease *lease)
+void cache_handle_steps_done(struct cache_handle *handle)
 {
-	struct build_cache *cache = cache_lock(lease->cache);
-	struct lease_copy *copies = TAKE_PTR(lease->copies.v);
-	size_t n = lease->copies.n;
+	struct build_cache *cache = cache_lock(handle->cache);
+	struct cache_handle_copy *copies = TAKE_PTR(handle->copies.v);
+	size_t n = handle->copies.n;
 
-	free(TAKE_PTR(lease->families.v));
-	lease->copies.n = lease->families.n = 0;
+	free(TAKE_PTR(handle->families.v));
+	handle->copies.n = handle->families.n = 0;
 	cache_unlock_at(&cache);
 	for (size_t i = 0; i < n; i++)
 		cache_dir_close(copies[i].dir, false);
@@ -140,50 +141,53 @@ static const char *copy_link(bool whole)
 	return whole ? "whole" : "exact";
 }
 
-static bool lease_has_copy(struct build_lease *lease, const struct cache_layer *draft, bool whole)
+static bool cache_handle_has_copy(struct cache_handle *handle, const struct cache_layer *draft,
+				  bool whole)
 {
-	struct build_cache *cache = cache_lock(lease->cache);
+	struct build_cache *cache = cache_lock(handle->cache);
 	bool found = false;
 
-	LIST_EACH (copy, &lease->copies)
+	LIST_EACH (copy, &handle->copies)
 		found |= copy->draft == draft && copy->whole == whole;
 	cache_unlock_at(&cache);
 	return found;
 }
 
-void lease_lowers(struct build_lease *lease, const struct cache_layer *top, struct strs *ret)
+void cache_handle_lowers(struct cache_handle *handle, const struct cache_layer *top,
+			 struct strs *ret)
 {
 	bool whole = needs_whole_copies(top);
 	auto_free char *copy = xasprintf("%s/diff", copy_link(whole));
 
 	for (const struct cache_layer *l = top; l; l = l->parent) {
-		bool copied = lease_has_copy(lease, l, whole);
+		bool copied = cache_handle_has_copy(handle, l, whole);
 
 		if (copied)
-			*LIST_ADD(ret) = layer_path(lease->cache, l, copy);
+			*LIST_ADD(ret) = layer_path(handle->cache, l, copy);
 		if (!copied || !whole)
-			*LIST_ADD(ret) = layer_path(lease->cache, lease_files(lease, l), "diff");
+			*LIST_ADD(ret) =
+				layer_path(handle->cache, cache_handle_files(handle, l), "diff");
 	}
 }
 
 /* Copies the draft's files into the empty diff/ of the directory `to`. */
-static int draft_copy(struct build_lease *lease, const struct cache_layer *draft, int to,
+static int draft_copy(struct cache_handle *handle, const struct cache_layer *draft, int to,
 		      enum layer_copy kind, struct cancel *cancel, int64_t *ret_size, struct err *e)
 {
-	auto_free char *from = layer_path(lease->cache, lease_files(lease, draft), "diff");
-	auto_close int dir = layer_open(lease->cache, draft, e);
+	auto_free char *from = layer_path(handle->cache, cache_handle_files(handle, draft), "diff");
+	auto_close int dir = layer_open(handle->cache, draft, e);
 	CLEANUP(strs_done) struct strs lowers = {0};
 
 	if (dir < 0)
 		return dir;
-	lease_lowers(lease, draft->parent, &lowers);
+	cache_handle_lowers(handle, draft->parent, &lowers);
 	return layer_copy_files(
 		&(struct adopt_job){.layer_dir = to, .lowers = &lowers, .cancel = cancel}, from,
 		dir, kind, ret_size, e);
 }
 
 /* Links the draft to its copy. A link that it had before a fresh copy leads to an evicted one. */
-static int copy_attach(const struct build_cache *cache, const struct lease_copy *copy,
+static int copy_attach(const struct build_cache *cache, const struct cache_handle_copy *copy,
 		       struct err *e)
 {
 	auto_free char *link = layer_path(cache, copy->draft, copy_link(copy->whole));
@@ -196,7 +200,7 @@ static int copy_attach(const struct build_cache *cache, const struct lease_copy 
 	return 0;
 }
 
-static int copy_fill(struct build_lease *lease, const struct lease_copy *copy,
+static int copy_fill(struct cache_handle *handle, const struct cache_handle_copy *copy,
 		     struct cancel *cancel, struct err *e)
 {
 	int rc;
@@ -204,7 +208,7 @@ static int copy_fill(struct build_lease *lease, const struct lease_copy *copy,
 	if (mkdirat(copy->dir->fd, "diff", 0755) < 0 ||
 	    fchmodat(copy->dir->fd, "diff", 0755, 0) < 0)
 		return err_sys(e, "cannot prepare %s", copy->dir->path);
-	rc = draft_copy(lease, copy->draft, copy->dir->fd,
+	rc = draft_copy(handle, copy->draft, copy->dir->fd,
 			copy->whole ? LAYER_COPY_EXACT : LAYER_COPY_LISTED, cancel,
 			&copy->dir->size, e);
 	if (rc == 0)
@@ -212,8 +216,8 @@ static int copy_fill(struct build_lease *lease, const struct lease_copy *copy,
 	return rc;
 }
 
-static int copy_open(struct build_lease *lease, struct lease_copy copy, struct cancel *cancel,
-		     struct err *e)
+static int copy_open(struct cache_handle *handle, struct cache_handle_copy copy,
+		     struct cancel *cancel, struct err *e)
 {
 	const struct cached_layer *stored = &copy.draft->stored;
 	/* Each build may stack a draft again, with the same ID and times but a new number. */
@@ -221,51 +225,52 @@ static int copy_open(struct build_lease *lease, struct lease_copy copy, struct c
 	auto_free char *description = xasprintf("exact file times for layer %s", stored->diff_id);
 	const struct cache_dir_options options = {CACHE_DIR_TIMES, key, description,
 						  .sharing = CACHE_SHARED};
-	int rc = cache_dir_open(lease, &options, cancel, &copy.dir, e);
+	int rc = cache_dir_open(handle, &options, cancel, &copy.dir, e);
 
 	if (rc == 0)
-		rc = copy_attach(lease->cache, &copy, e);
+		rc = copy_attach(handle->cache, &copy, e);
 	if (rc == 0 && copy.dir->fresh)
-		rc = copy_fill(lease, &copy, cancel, e);
+		rc = copy_fill(handle, &copy, cancel, e);
 	if (rc < 0) {
 		cache_dir_close(copy.dir, true);
 		return err_wrap(e, "cannot restore the file times of a cached step");
 	}
-	cache_lock(lease->cache);
-	*LIST_ADD(&lease->copies) = copy;
-	cache_unlock_at(&lease->cache);
+	cache_lock(handle->cache);
+	*LIST_ADD(&handle->copies) = copy;
+	cache_unlock_at(&handle->cache);
 	return 0;
 }
 
-int lease_exact_times(struct build_lease *lease, const struct build_state *state,
-		      struct cancel *cancel, struct err *e)
+int cache_handle_exact_times(struct cache_handle *handle, const struct build_state *state,
+			     struct cancel *cancel, struct err *e)
 {
-	const struct cache_layer *top = lease_layer(lease, state);
+	const struct cache_layer *top = cache_handle_layer(handle, state);
 	bool whole = needs_whole_copies(top);
 	int rc = 0;
 
 	for (const struct cache_layer *l = top; rc == 0 && l && layer_is_draft(l); l = l->parent) {
-		(void)lease_files(lease, l); /* from now on, no export changes its times */
-		if (times_are_changed(lease->cache, l) && !lease_has_copy(lease, l, whole))
-			rc = copy_open(lease, (struct lease_copy){l, whole, NULL}, cancel, e);
+		(void)cache_handle_files(handle, l); /* from now on, no export changes its times */
+		if (times_are_changed(handle->cache, l) && !cache_handle_has_copy(handle, l, whole))
+			rc = copy_open(handle, (struct cache_handle_copy){l, whole, NULL}, cancel,
+				       e);
 	}
 	return rc;
 }
 
 int drafts_restore_dirs(const struct build_workspace *w, struct err *e)
 {
-	const struct cache_layer *top = lease_layer(w->lease, &w->parent);
+	const struct cache_layer *top = cache_handle_layer(w->handle, &w->parent);
 	auto_free char *name = xasprintf("%s/diff", copy_link(needs_whole_copies(top)));
 	auto_close int upper = open(w->upper, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	int rc = upper < 0 ? err_sys(e, "cannot open directory %s", w->upper) : 0;
 
 	for (const struct cache_layer *l = top; rc == 0 && l; l = l->parent) {
-		auto_free char *copy = layer_path(w->lease->cache, l, name);
+		auto_free char *copy = layer_path(w->handle->cache, l, name);
 		auto_close int dir = -1;
 
-		if (!times_are_changed(w->lease->cache, l) || strs_has(&w->lowers, copy))
+		if (!times_are_changed(w->handle->cache, l) || strs_has(&w->lowers, copy))
 			continue;
-		dir = layer_open(w->lease->cache, l, e);
+		dir = layer_open(w->handle->cache, l, e);
 		rc = dir < 0 ? dir : times_restore_dirs(dir, upper, e);
 	}
 	return rc;
@@ -276,8 +281,8 @@ int drafts_restore_dirs(const struct build_workspace *w, struct err *e)
 /* The caller holds the lock. */
 static bool draft_is_movable(const struct build_cache *cache, const struct cache_layer *draft)
 {
-	for (const struct build_lease *lease = cache->leases; lease; lease = lease->next)
-		if (lease_uses(lease, draft))
+	for (const struct cache_handle *handle = cache->handles; handle; handle = handle->next)
+		if (cache_handle_uses(handle, draft))
 			return false;
 	return !draft->moved_to;
 }
@@ -302,7 +307,7 @@ static int draft_move(const struct build_workspace *w, struct cache_layer *draft
 		      struct cached_layer *layer, struct err *e)
 {
 	auto_free char *path = xasprintf("%s/layer", w->dir);
-	auto_cache_lock *held = cache_lock(w->lease->cache);
+	auto_cache_lock *held = cache_lock(w->handle->cache);
 	int rc;
 
 	if (!draft_is_movable(held, draft))
@@ -323,11 +328,11 @@ static int draft_move(const struct build_workspace *w, struct cache_layer *draft
 		  : err_set(e, -EUCLEAN, "the files of layer %s have disappeared", layer->diff_id);
 }
 
-/* Creates the exported layer of a draft in the empty workspace `w`, and leases it. */
+/* Creates the exported layer of a draft in the empty workspace `w`, and adds it to the handle. */
 static int draft_export(struct build_workspace *w, struct cache_layer *draft, struct cancel *cancel,
 			struct build_state *ret, struct err *e)
 {
-	struct build_cache *cache = w->lease->cache;
+	struct build_cache *cache = w->handle->cache;
 	auto_free char *from = layer_path(cache, draft, "diff");
 	auto_close int dir = layer_open(cache, draft, e);
 	auto_close int to = dir < 0 ? dir : workspace_layer_open(w, e);
@@ -345,35 +350,35 @@ static int draft_export(struct build_workspace *w, struct cache_layer *draft, st
 		rc = draft_move(w, draft, dir, &layer, e);
 	pthread_mutex_unlock(&cache->exporting);
 	if (rc >= 0) /* another build may have been faster */
-		rc = lease_chain(w->lease, layer.chain, ret, e);
+		rc = cache_handle_chain(w->handle, layer.chain, ret, e);
 	if (rc != 0)
 		return MIN_OF(rc, 0);
-	rc = draft_copy(w->lease, draft, to, LAYER_COPY_TAR, cancel, &copied, e);
+	rc = draft_copy(w->handle, draft, to, LAYER_COPY_TAR, cancel, &copied, e);
 	return rc < 0 ? rc : workspace_publish(w, &layer, ret, e);
 }
 
-static int layer_export(struct build_lease *lease, struct cache_layer *layer, struct cancel *cancel,
-			struct build_state *ret, struct err *e)
+static int layer_export(struct cache_handle *handle, struct cache_layer *layer,
+			struct cancel *cancel, struct build_state *ret, struct err *e)
 {
 	struct build_state parent = {0};
 	auto_workspace w = {0};
-	int rc = lease_chain(lease, layer->exported, ret, e);
+	int rc = cache_handle_chain(handle, layer->exported, ret, e);
 
 	if (rc != 0)
 		return MIN_OF(rc, 0);
 	if (layer->parent)
-		rc = layer_export(lease, layer->parent, cancel, &parent, e);
+		rc = layer_export(handle, layer->parent, cancel, &parent, e);
 	if (rc == 0)
-		rc = workspace_open(lease, &parent, &w, e);
+		rc = workspace_open(handle, &parent, &w, e);
 	return rc != 0 ? rc : draft_export(&w, layer, cancel, ret, e);
 }
 
-int lease_export(struct build_lease *lease, const struct build_state *state, struct cancel *cancel,
-		 struct build_state *ret, struct err *e)
+int cache_handle_export(struct cache_handle *handle, const struct build_state *state,
+			struct cancel *cancel, struct build_state *ret, struct err *e)
 {
-	struct cache_layer *layer = lease_layer(lease, state);
+	struct cache_layer *layer = cache_handle_layer(handle, state);
 	struct build_state exported = *state;
-	int rc = layer ? layer_export(lease, layer, cancel, &exported, e) : 0;
+	int rc = layer ? layer_export(handle, layer, cancel, &exported, e) : 0;
 
 	exported.created_ns = state->created_ns;
 	*ret = exported;
@@ -391,7 +396,7 @@ int lease_export(struct build_lease *lease, const struct build_state *state, str
 static int import_times(const struct build_workspace *w, const struct cache_layer *imported,
 			const int64_t *epoch_s, struct err *e)
 {
-	auto_free char *path = layer_path(w->lease->cache, imported, "diff");
+	auto_free char *path = layer_path(w->handle->cache, imported, "diff");
 	auto_close int dir = workspace_layer_open(w, e), root = -1;
 	int64_t now_ns = clock_wall_ns();
 	bool limited = epoch_s && *epoch_s <= now_ns / NS_PER_SEC;
@@ -411,11 +416,11 @@ static int import_times(const struct build_workspace *w, const struct cache_laye
 	return rc < 0 ? rc : found;
 }
 
-int lease_import(struct build_lease *lease, const struct build_state *parent,
-		 const struct build_state *imported, const int64_t *epoch_s,
-		 struct build_state *ret, struct err *e)
+int cache_handle_import(struct cache_handle *handle, const struct build_state *parent,
+			const struct build_state *imported, const int64_t *epoch_s,
+			struct build_state *ret, struct err *e)
 {
-	const struct cache_layer *top = lease_layer(lease, imported);
+	const struct cache_layer *top = cache_handle_layer(handle, imported);
 	bool same = strcmp(imported->chain, parent->exported) == 0;
 	struct build_state state = same ? *parent : *imported;
 	auto_workspace w = {0};
@@ -425,7 +430,7 @@ int lease_import(struct build_lease *lease, const struct build_state *parent,
 		struct cached_layer layer = top->stored;
 
 		id_host(layer.chain + strlen("sha256:"));
-		rc = workspace_open(lease, parent, &w, e);
+		rc = workspace_open(handle, parent, &w, e);
 		if (rc == 0)
 			rc = draft_mark_moved(&w, e);
 		if (rc == 0)

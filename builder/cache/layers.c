@@ -1,5 +1,5 @@
 /*
- * The cache's layers and records, and the states that leases hold. See cache.h.
+ * The cache's layers and records, and the states that handles hold. See cache.h.
  */
 #include <assert.h>
 #include <string.h>
@@ -99,37 +99,38 @@ void cache_layer_release(struct build_cache *cache, struct cache_layer *layer)
 
 /* ---- States ---- */
 
-static struct build_state lease_hold(struct build_lease *lease, struct cache_layer *layer,
-				     int64_t created_ns)
+static struct build_state cache_handle_hold(struct cache_handle *handle, struct cache_layer *layer,
+					    int64_t created_ns)
 {
 	struct build_state state = {.layer = layer->stored.number, .created_ns = created_ns};
 
 	layer->n_users++;
-	*LIST_ADD(&lease->layers) = layer;
+	*LIST_ADD(&handle->layers) = layer;
 	memcpy(state.chain, layer->stored.chain, sizeof state.chain);
 	memcpy(state.exported, layer->exported, sizeof state.exported);
 	return state;
 }
 
-int lease_chain(struct build_lease *lease, const char *chain, struct build_state *ret,
-		struct err *e)
+int cache_handle_chain(struct cache_handle *handle, const char *chain, struct build_state *ret,
+		       struct err *e)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	auto_cache_lock *held = cache_lock(handle->cache);
 	struct cache_layer *layer;
 	int rc = cache_layer_get(held, chain, &layer, e);
 
 	if (rc > 0)
-		*ret = lease_hold(lease, layer, 0);
+		*ret = cache_handle_hold(handle, layer, 0);
 	return rc;
 }
 
-int lease_image(struct build_lease *lease, const char *id, struct build_state *ret, struct err *e)
+int cache_handle_image(struct cache_handle *handle, const char *id, struct build_state *ret,
+		       struct err *e)
 {
 	char chain[DIGEST_TEXT_LEN + 1];
-	int rc = cached_image_chain(lease->cache->store, id, chain, e);
+	int rc = cached_image_chain(handle->cache->store, id, chain, e);
 
 	if (rc == 0)
-		rc = lease_chain(lease, chain, ret, e);
+		rc = cache_handle_chain(handle, chain, ret, e);
 	if (rc == 0)
 		return err_set(e, -ENOENT,
 			       "image %s was removed, or its layers are missing: load or pull it "
@@ -138,9 +139,9 @@ int lease_image(struct build_lease *lease, const char *id, struct build_state *r
 	return MIN_OF(rc, 0);
 }
 
-struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state)
+struct cache_layer *cache_handle_layer(struct cache_handle *handle, const struct build_state *state)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	auto_cache_lock *held = cache_lock(handle->cache);
 	struct cache_layer *layer = *state->chain ? layer_find(held, state->chain) : NULL;
 
 	assert(layer || !*state->chain);
@@ -155,10 +156,10 @@ static void diff_ids_add(const struct cache_layer *layer, struct strs *ret)
 	strs_add(ret, layer->stored.diff_id);
 }
 
-int lease_diff_ids(struct build_lease *lease, const struct build_state *state, struct strs *ret,
-		   struct err *e)
+int cache_handle_diff_ids(struct cache_handle *handle, const struct build_state *state,
+			  struct strs *ret, struct err *e)
 {
-	diff_ids_add(lease_layer(lease, state), ret);
+	diff_ids_add(cache_handle_layer(handle, state), ret);
 	return 0;
 }
 
@@ -201,34 +202,36 @@ void cache_record_release(struct build_cache *cache, struct cache_record *record
 	cache_layer_release(cache, layer);
 }
 
-int lease_lookup_text(struct build_lease *lease, const char *key, struct build_state *ret,
-		      char **ret_text, struct err *e)
+int cache_handle_lookup_text(struct cache_handle *handle, const char *key, struct build_state *ret,
+			     char **ret_text, struct err *e)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	auto_cache_lock *held = cache_lock(handle->cache);
 	struct cache_record *record = record_find(held, key);
 	int rc = record && ret_text ? index_get_text(held, key, ret_text, e) : 0;
 
 	if (!record || rc < 0)
 		return rc;
 	cache_stamp_use(&record->stamp);
-	*ret = lease_hold(lease, record->layer, record->stamp.created_ns);
+	*ret = cache_handle_hold(handle, record->layer, record->stamp.created_ns);
 	return 1;
 }
 
-int lease_lookup(struct build_lease *lease, const char *key, struct build_state *ret, struct err *e)
+int cache_handle_lookup(struct cache_handle *handle, const char *key, struct build_state *ret,
+			struct err *e)
 {
-	return lease_lookup_text(lease, key, ret, NULL, e);
+	return cache_handle_lookup_text(handle, key, ret, NULL, e);
 }
 
-int lease_record_text(struct build_lease *lease, const char *key, const struct build_state *state,
-		      const char *description, const char *text, struct err *e)
+int cache_handle_record_text(struct cache_handle *handle, const char *key,
+			     const struct build_state *state, const char *description,
+			     const char *text, struct err *e)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	auto_cache_lock *held = cache_lock(handle->cache);
 	struct cache_record *record = record_find(held, key);
 	struct cache_layer *layer;
 	int rc;
 
-	STRS_EACH (tag, &lease->revoked)
+	STRS_EACH (tag, &handle->revoked)
 		if (text && strstr(text, tag))
 			return 0;
 	if (record)
@@ -236,7 +239,7 @@ int lease_record_text(struct build_lease *lease, const char *key, const struct b
 	rc = cache_layer_get(held, state->chain, &layer, e);
 	if (rc < 0)
 		return rc;
-	assert(rc > 0); /* the state is leased or empty */
+	assert(rc > 0); /* the state is held or empty */
 	record = cache_record_add(held, key, layer);
 	cache_stamp_init(&record->stamp, description, state->created_ns);
 	record->stamp.last_used_ns = clock_wall_ns();
@@ -248,10 +251,10 @@ int lease_record_text(struct build_lease *lease, const char *key, const struct b
 	return rc;
 }
 
-int lease_record(struct build_lease *lease, const char *key, const struct build_state *state,
-		 const char *description, struct err *e)
+int cache_handle_record(struct cache_handle *handle, const char *key,
+			const struct build_state *state, const char *description, struct err *e)
 {
-	return lease_record_text(lease, key, state, description, NULL, e);
+	return cache_handle_record_text(handle, key, state, description, NULL, e);
 }
 
 /* Removes a record with its row. Accepts NULL. */
@@ -263,16 +266,16 @@ static void record_remove(struct build_cache *cache, struct cache_record *record
 	cache_record_release(cache, record);
 }
 
-int lease_revoke(struct build_lease *lease, const char *tag, struct err *e)
+int cache_handle_revoke(struct cache_handle *handle, const char *tag, struct err *e)
 {
-	auto_cache_lock *held = cache_lock(lease->cache);
+	auto_cache_lock *held = cache_lock(handle->cache);
 	CLEANUP(strs_done) struct strs keys = {0};
 	int rc = index_find_text(held, tag, &keys, e);
 
 	STRS_EACH (key, &keys)
 		record_remove(held, record_find(held, key));
-	for (struct build_lease *other = held->leases; other; other = other->next)
-		if (other != lease)
+	for (struct cache_handle *other = held->handles; other; other = other->next)
+		if (other != handle)
 			strs_add(&other->revoked, tag);
 	return rc;
 }

@@ -104,7 +104,7 @@ static void dir_describe(const struct dir_entry *dir, struct build_usage *ret)
 		.type = xstrdup((size_t)dir->type < ARRAY_LEN(types) ? types[dir->type]
 								     : "regular"),
 		.description = xstrdup(dir->stamp.description),
-		.in_use = dir->n_open > 0 || dir->n_leases > 0,
+		.in_use = dir->n_open > 0 || dir->n_handles > 0,
 		.is_mutable = true,
 		.size = dir->size,
 		.created_ns = dir->stamp.created_ns,
@@ -345,7 +345,7 @@ static int record_compare(const struct cache_record *a, const struct cache_recor
 	       (a->stamp.last_used_ns < b->stamp.last_used_ns);
 }
 
-/* A lease holds a record's layer and not the record, so any record may go. */
+/* A handle holds a record's layer and not the record, so any record may go. */
 static void evict_records(struct build_cache *cache)
 {
 	if (HASH_COUNT(cache->records) <= LIMIT_BUILD_CACHE_RECORDS)
@@ -363,7 +363,7 @@ static void evict_dirs(struct build_cache *cache)
 		struct dir_entry *oldest = NULL;
 
 		for (struct dir_entry *dir = cache->dirs; dir; dir = dir->next)
-			if (dir->n_open == 0 && dir->n_leases == 0 &&
+			if (dir->n_open == 0 && dir->n_handles == 0 &&
 			    (!oldest || dir->stamp.last_used_ns < oldest->stamp.last_used_ns))
 				oldest = dir;
 		if (!oldest)

@@ -42,20 +42,20 @@ static int mount_detached(struct build_cache *cache, const struct mount_layers *
 	return 0;
 }
 
-int lease_mount(struct build_lease *lease, const struct build_state *state, int *ret_root,
-		struct strs *ret_layers, struct err *e)
+int cache_handle_mount(struct cache_handle *handle, const struct build_state *state, int *ret_root,
+		       struct strs *ret_layers, struct err *e)
 {
-	auto_free char *empty = xasprintf("%s/" CACHE_EMPTY, lease->cache->path);
+	auto_free char *empty = xasprintf("%s/" CACHE_EMPTY, handle->cache->path);
 	struct strs layers = {0};
 	int rc;
 
 	/* An overlay without an upper directory needs two different lower ones. */
-	lease_lowers(lease, lease_layer(lease, state), &layers);
+	cache_handle_lowers(handle, cache_handle_layer(handle, state), &layers);
 	if (layers.n < 2)
-		add_layer_path(lease->cache, 0, &layers);
+		add_layer_path(handle->cache, 0, &layers);
 	if (layers.n < 2)
 		strs_add(&layers, empty);
-	rc = mount_detached(lease->cache, &(struct mount_layers){.lower = {layers.v, layers.n}},
+	rc = mount_detached(handle->cache, &(struct mount_layers){.lower = {layers.v, layers.n}},
 			    ret_root, e);
 	for (size_t i = 0; rc == 0 && ret_layers && i < layers.n; i++)
 		strs_add(ret_layers, layers.v[i]);
@@ -74,7 +74,7 @@ int workspace_mount(struct build_workspace *w, int *ret_root, struct err *e)
 
 	if (mkdir(work, 0700) < 0)
 		return err_sys(e, "cannot create directory %s", work);
-	return mount_detached(w->lease->cache, &overlay, ret_root, e);
+	return mount_detached(w->handle->cache, &overlay, ret_root, e);
 }
 
 /* ---- Workspaces ---- */
@@ -84,12 +84,12 @@ static char *workspace_layer_dir(const struct build_workspace *w)
 	return xasprintf("%s/layer", w->dir);
 }
 
-int workspace_open(struct build_lease *lease, const struct build_state *parent,
+int workspace_open(struct cache_handle *handle, const struct build_state *parent,
 		   struct build_workspace *ret, struct err *e)
 {
-	struct build_workspace w = {.lease = lease, .parent = *parent};
+	struct build_workspace w = {.handle = handle, .parent = *parent};
 	auto_free char *layer = NULL;
-	int rc = cached_scratch_new(lease->cache->store, &w.dir, e);
+	int rc = cached_scratch_new(handle->cache->store, &w.dir, e);
 
 	if (rc < 0)
 		return rc;
@@ -97,9 +97,9 @@ int workspace_open(struct build_lease *lease, const struct build_state *parent,
 	w.upper = xasprintf("%s/diff", layer);
 	w.work = xasprintf("%s/work", w.dir);
 	w.options = xstrdup(WORKSPACE_OPTIONS);
-	lease_lowers(lease, lease_layer(lease, parent), &w.lowers);
+	cache_handle_lowers(handle, cache_handle_layer(handle, parent), &w.lowers);
 	if (w.lowers.n == 0)
-		add_layer_path(lease->cache, 0, &w.lowers);
+		add_layer_path(handle->cache, 0, &w.lowers);
 	if (mkdir(layer, 0700) < 0 || mkdir(w.upper, 0755) < 0 || chmod(w.upper, 0755) < 0 ||
 	    mkdir(w.work, 0700) < 0) {
 		rc = err_sys(e, "cannot create the step's directories in %s", w.dir);
@@ -113,7 +113,7 @@ int workspace_open(struct build_lease *lease, const struct build_state *parent,
 void workspace_close(struct build_workspace *w)
 {
 	if (w->dir)
-		cache_discard_scratch(w->lease->cache, w->dir);
+		cache_discard_scratch(w->handle->cache, w->dir);
 	free(w->dir);
 	free(w->upper);
 	free(w->work);
@@ -133,8 +133,8 @@ int workspace_layer_open(const struct build_workspace *w, struct err *e)
 int workspace_publish(struct build_workspace *w, struct cached_layer *layer,
 		      struct build_state *ret, struct err *e)
 {
-	const struct cache_layer *parent = lease_layer(w->lease, &w->parent);
-	struct image_store *store = w->lease->cache->store;
+	const struct cache_layer *parent = cache_handle_layer(w->handle, &w->parent);
+	struct image_store *store = w->handle->cache->store;
 	auto_free char *dir = workspace_layer_dir(w);
 	int rc;
 
@@ -146,7 +146,7 @@ int workspace_publish(struct build_workspace *w, struct cached_layer *layer,
 	rc = cached_layer_add(store, dir, w->parent.layer, layer, e);
 	if (rc < 0)
 		return rc;
-	rc = lease_chain(w->lease, layer->chain, ret, e);
+	rc = cache_handle_chain(w->handle, layer->chain, ret, e);
 	cached_layer_unpin(store, layer->number);
 	if (rc == 0 && access(dir, F_OK) == 0) {
 		/* The ID is that of a draft whose files were lost in a crash. */
@@ -207,7 +207,7 @@ static int workspace_link(struct build_workspace *w, const struct cache_layer *t
 	if (dir < 0)
 		return dir;
 	for (; top && top != base; top = top->parent)
-		add_layer_path(w->lease->cache, top->stored.number, &layers);
+		add_layer_path(w->handle->cache, top->stored.number, &layers);
 	return layer_link_files(&(struct adopt_job){.layer_dir = dir, .lowers = &w->lowers},
 				&layers, e);
 }
@@ -245,8 +245,8 @@ static int workspace_unpack(struct build_workspace *w, int from, const char *dif
 static int stack_files(struct build_workspace *w, const struct cache_layer *top, int64_t *size,
 		       struct err *e)
 {
-	auto_free char *from = layer_path(w->lease->cache, top, "diff");
-	auto_free char *path = layer_path(w->lease->cache, top, ".");
+	auto_free char *from = layer_path(w->handle->cache, top, "diff");
+	auto_free char *path = layer_path(w->handle->cache, top, ".");
 	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int rc;
 
@@ -262,7 +262,7 @@ static int stack_files(struct build_workspace *w, const struct cache_layer *top,
 static int stack_times(const struct build_workspace *w, const struct cache_layer *top,
 		       struct err *e)
 {
-	auto_free char *from = layer_path(w->lease->cache, top, TIMES_NAME);
+	auto_free char *from = layer_path(w->handle->cache, top, TIMES_NAME);
 	auto_free char *to = xasprintf("%s/layer/" TIMES_NAME, w->dir);
 
 	if ((top->has_times ? link(from, to) : mknod(to, S_IFREG | 0600, 0)) < 0)
@@ -270,7 +270,7 @@ static int stack_times(const struct build_workspace *w, const struct cache_layer
 	return 0;
 }
 
-static int stack_create(struct build_lease *lease, const struct build_state *parent,
+static int stack_create(struct cache_handle *handle, const struct build_state *parent,
 			const struct cache_layer *top, struct cached_layer *layer,
 			struct build_state *ret, struct err *e)
 {
@@ -281,23 +281,23 @@ static int stack_create(struct build_lease *lease, const struct build_state *par
 
 	memcpy(chain, parent->exported, sizeof chain);
 	ingest_chain(chain, layer->diff_id);
-	found = lease_chain(lease, chain, &exported, e);
+	found = cache_handle_chain(handle, chain, &exported, e);
 	if (found < 0)
 		return found;
-	rc = workspace_open(lease, parent, &w, e);
+	rc = workspace_open(handle, parent, &w, e);
 	if (rc != 0)
 		return rc;
 	rc = found ? draft_mark_moved(&w, e)
-		   : stack_files(&w, lease_files(lease, top), &layer->size, e);
+		   : stack_files(&w, cache_handle_files(handle, top), &layer->size, e);
 	if (rc == 0)
 		rc = stack_times(&w, top, e);
 	return rc < 0 ? rc : workspace_publish(&w, layer, ret, e);
 }
 
-int lease_stack(struct build_lease *lease, const struct build_state *parent,
-		const struct build_state *top, struct build_state *ret, struct err *e)
+int cache_handle_stack(struct cache_handle *handle, const struct build_state *parent,
+		       const struct build_state *top, struct build_state *ret, struct err *e)
 {
-	const struct cache_layer *layer = lease_layer(lease, top);
+	const struct cache_layer *layer = cache_handle_layer(handle, top);
 	struct build_state state = *parent;
 	int rc = 0;
 
@@ -310,38 +310,37 @@ int lease_stack(struct build_lease *lease, const struct build_state *parent,
 		ingest_chain(stacked.chain, stacked.diff_id);
 		if (layer->has_times)
 			ingest_chain(stacked.chain, top->chain);
-		rc = lease_chain(lease, stacked.chain, &state, e);
+		rc = cache_handle_chain(handle, stacked.chain, &state, e);
 		if (rc == 0)
-			rc = stack_create(lease, parent, layer, &stacked, &state, e);
+			rc = stack_create(handle, parent, layer, &stacked, &state, e);
 	}
 	if (rc < 0)
 		return rc;
-	/* A cached layer may be older than its new parent, and lease_import() needs the later time.
-	 */
+	/* A cached layer may be older than its new parent, and an import needs the later time. */
 	state.created_ns = MAX_OF(top->created_ns, parent->created_ns);
 	*ret = state;
 	return 0;
 }
 
-int lease_squash(struct build_lease *lease, const struct build_state *base,
-		 const struct build_state *state, struct build_state *ret, struct err *e)
+int cache_handle_squash(struct cache_handle *handle, const struct build_state *base,
+			const struct build_state *state, struct build_state *ret, struct err *e)
 {
 	const struct cache_layer *top, *bottom;
 	struct build_state below, whole;
 	auto_workspace w = {0};
-	int rc = lease_export(lease, base, NULL, &below, e);
+	int rc = cache_handle_export(handle, base, NULL, &below, e);
 
 	if (rc == 0)
-		rc = lease_export(lease, state, NULL, &whole, e);
+		rc = cache_handle_export(handle, state, NULL, &whole, e);
 	if (rc != 0)
 		return rc;
-	top = lease_layer(lease, &whole);
-	bottom = lease_layer(lease, &below);
+	top = cache_handle_layer(handle, &whole);
+	bottom = cache_handle_layer(handle, &below);
 	if (top == bottom || (top && top->parent == bottom)) {
 		*ret = whole;
 		return 0;
 	}
-	rc = workspace_open(lease, &below, &w, e);
+	rc = workspace_open(handle, &below, &w, e);
 	if (rc == 0)
 		rc = workspace_link(&w, top, bottom, e);
 	if (rc == 0)

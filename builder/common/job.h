@@ -15,7 +15,7 @@ struct build_job {
 	const struct build_request *request;
 	const struct build_client *client;
 	const struct build_host *host;
-	struct build_lease *lease;
+	struct cache_handle *handle;
 	struct build_progress *progress;
 	struct cancel *cancel; /* set if the client leaves, the daemon stops or a step fails */
 };

@@ -115,7 +115,7 @@ static int kept_find(struct resolving *r, const struct image *visible, struct er
 	if (kept_choose(r, outgoing_items(o, &n), score)) {
 		STRS_EACH (diff_id, &r->config.rootfs.diff_ids)
 			ingest_chain(chain, diff_id);
-		rc = *chain ? lease_chain(r->job->lease, chain, &r->state, e) : 1;
+		rc = *chain ? cache_handle_chain(r->job->handle, chain, &r->state, e) : 1;
 		if (rc == 0)
 			rc = err_set(e, -EUCLEAN, "the layers of %s are missing; build it again",
 				     name);
@@ -135,7 +135,7 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 	if (rc == 0)
 		rc = kept_find(r, &image, &why);
 	if (rc == 0 && (must || local_suits(r, &image.config))) {
-		rc = lease_image(r->job->lease, image.id, &r->state, &why);
+		rc = cache_handle_image(r->job->handle, image.id, &r->state, &why);
 		if (rc == 0) {
 			local_digest(r, &image);
 			memcpy(r->id, image.id, DIGEST_TEXT_LEN);
@@ -160,7 +160,7 @@ static int local_find(struct resolving *r, const char *given, struct err *e)
 static int pulled_find(struct resolving *r, struct err *e)
 {
 	auto_free char *text = NULL;
-	int rc = lease_lookup_text(r->job->lease, r->key, &r->state, &text, e);
+	int rc = cache_handle_lookup_text(r->job->handle, r->key, &r->state, &text, e);
 
 	if (rc <= 0)
 		return rc;
@@ -183,10 +183,10 @@ static int pulled_keep(void *arg, const char *chain, struct err *e)
 
 	r->state = (struct build_state){0};
 	if (*chain)
-		rc = lease_chain(r->job->lease, chain, &r->state, e);
+		rc = cache_handle_chain(r->job->handle, chain, &r->state, e);
 	if (rc < 0)
 		return rc;
-	return lease_record_text(r->job->lease, r->key, &r->state, description, text, e);
+	return cache_handle_record_text(r->job->handle, r->key, &r->state, description, text, e);
 }
 
 static int pulled_download(struct resolving *r, struct build_pull *p,

@@ -80,10 +80,11 @@ static int indexing_entry(struct indexing *x, const struct build_cache_entry *en
 	CLEANUP(strs_done) struct strs diff_ids = {0};
 	struct cache_record record = {.created_ns = entry->state.created_ns};
 	struct build_state exported;
-	int rc = lease_diff_ids(x->job->lease, &entry->state, &diff_ids, e);
+	int rc = cache_handle_diff_ids(x->job->handle, &entry->state, &diff_ids, e);
 
 	if (rc == 0 && !x->image)
-		rc = lease_export(x->job->lease, &entry->state, x->job->cancel, &exported, e);
+		rc = cache_handle_export(x->job->handle, &entry->state, x->job->cancel, &exported,
+					 e);
 	if (rc < 0)
 		return rc;
 	STRS_EACH (diff_id, &diff_ids)

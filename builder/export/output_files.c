@@ -128,10 +128,11 @@ static int mounts_open(const struct exporting *x, struct mounts *ret, struct err
 	LIST_EACH (image, &x->result->images) {
 		struct filesync_root root = {0};
 		struct build_state state;
-		int rc = lease_export(x->job->lease, &image->state, x->job->cancel, &state, e);
+		int rc = cache_handle_export(x->job->handle, &image->state, x->job->cancel, &state,
+					     e);
 
 		if (rc == 0)
-			rc = lease_mount(x->job->lease, &state, &root.dir, NULL, e);
+			rc = cache_handle_mount(x->job->handle, &state, &root.dir, NULL, e);
 		if (rc < 0)
 			return rc;
 		strs_add(&ret->prefixes, image->platform);

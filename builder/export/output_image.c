@@ -98,7 +98,8 @@ static int prepare(const struct exporting *x, struct prepared *ret, struct err *
 
 		table_copy(&image_style_table, &built->style, &x->output->style);
 		built->style.indexed = x->indexed;
-		rc = lease_export(x->job->lease, &image->state, x->job->cancel, &exported, e);
+		rc = cache_handle_export(x->job->handle, &image->state, x->job->cancel, &exported,
+					 e);
 		if (rc == 0)
 			rc = config_write(x, image, &built->config, e);
 	}

@@ -102,7 +102,7 @@ static int importing_local(struct importing *m, struct err *e)
 
 	if (image_get(m->job->host->store, m->ref, &image, NULL) < 0)
 		return 0;
-	rc = lease_image(m->job->lease, image.id, &state, e);
+	rc = cache_handle_image(m->job->handle, image.id, &state, e);
 	if (rc == 0)
 		rc = importing_inline(m, image.config_text, image.config.rootfs.diff_ids.n, &source,
 				      e);
@@ -283,7 +283,7 @@ struct restoring {
 static int restoring_keep(void *arg, const char *chain, struct err *e)
 {
 	struct restoring *r = arg;
-	int rc = lease_chain(r->job->lease, chain, &r->state, e);
+	int rc = cache_handle_chain(r->job->handle, chain, &r->state, e);
 
 	return rc < 0 ? rc : 0;
 }
@@ -310,11 +310,11 @@ static int restoring_local(struct restoring *r, const char *chain, struct err *e
 
 	for (size_t i = 0; i < r->n; i++) {
 		struct build_state layer = {0};
-		int rc = lease_chain(r->job->lease, r->source->local.v[r->layers[i]->blob], &layer,
-				     e);
+		int rc = cache_handle_chain(r->job->handle, r->source->local.v[r->layers[i]->blob],
+					    &layer, e);
 
 		if (rc >= 0)
-			rc = lease_stack(r->job->lease, &below, &layer, &r->state, e);
+			rc = cache_handle_stack(r->job->handle, &below, &layer, &r->state, e);
 		if (rc < 0)
 			return rc;
 		below = r->state;
@@ -339,7 +339,7 @@ static int restoring_run(struct restoring *r, const struct cache_record *record,
 		r->layers[--at] = &all[n - 1];
 	for (size_t i = 0; i < r->n; i++)
 		ingest_chain(chain, r->layers[i]->diff_id);
-	rc = r->n ? lease_chain(r->job->lease, chain, &r->state, e) : 1;
+	rc = r->n ? cache_handle_chain(r->job->handle, chain, &r->state, e) : 1;
 	if (rc == 0)
 		rc = r->source->local.n ? restoring_local(r, chain, e)
 					: restoring_remote(r, vertex, e);

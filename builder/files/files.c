@@ -132,7 +132,7 @@ int files_copy(const struct build_job *job, const struct plan_copy *copy,
 			       "invalid chmod parameter: '%.100s'; use an octal number up to 7777, "
 			       "or clauses such as u+x,go=rX",
 			       copy->chmod);
-	rc = workspace_open(job->lease, copy->link ? &empty : parent, &w, e);
+	rc = workspace_open(job->handle, copy->link ? &empty : parent, &w, e);
 	if (rc == 0)
 		rc = copy_items(&step, trees, &w, e);
 	return rc < 0 ? rc : workspace_commit(&w, job->request->epoch_s, job->cancel, ret, e);
@@ -156,7 +156,7 @@ int files_mkdir(const struct build_job *job, const struct plan_mkdir *mkdir,
 		const struct build_state *parent, struct build_state *ret, struct err *e)
 {
 	auto_workspace w = {0};
-	int rc = workspace_open(job->lease, parent, &w, e);
+	int rc = workspace_open(job->handle, parent, &w, e);
 
 	if (rc == 0)
 		rc = mkdir_in(&w, mkdir, e);

@@ -106,9 +106,9 @@ int files_can_link(const struct build_job *job, const struct plan_copy *copy,
 		return 0;
 	if (!parent->chain[0])
 		return 1;
-	rc = lease_mount(job->lease, parent, &below, NULL, e);
+	rc = cache_handle_mount(job->handle, parent, &below, NULL, e);
 	if (rc == 0 && layer)
-		rc = lease_mount(job->lease, layer, &above, NULL, e);
+		rc = cache_handle_mount(job->handle, layer, &above, NULL, e);
 	if (rc < 0)
 		return rc;
 	if (layer ? dir_fits(above, below, job->cancel) : dest_fits(copy, below))

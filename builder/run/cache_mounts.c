@@ -73,7 +73,7 @@ static int run_cache_open(struct run_mounts *m, const struct run_cache *c, struc
 						  .sharing = c->sharing,
 						  .reset = m->step->no_cache};
 	struct cache_dir **dir = &m->caches[c->index];
-	int rc = cache_dir_open(m->job->lease, &options, m->job->cancel, dir, e);
+	int rc = cache_dir_open(m->job->handle, &options, m->job->cancel, dir, e);
 
 	return rc == 0 && (*dir)->fresh ? run_cache_fill(m, c->index, *dir, e) : rc;
 }

@@ -162,7 +162,7 @@ int run_execute(const struct build_job *job, const struct run_step *step, struct
 	if (rc == 0)
 		rc = run_check_entitlements(job, step->run, e);
 	if (rc == 0)
-		rc = workspace_open(job->lease, step->parent, &w, e);
+		rc = workspace_open(job->handle, step->parent, &w, e);
 	if (rc == 0)
 		rc = run_in_workspace(job, step, &w, ret_exit, e);
 	return rc < 0 ? rc : workspace_commit(&w, job->request->epoch_s, job->cancel, ret, e);

@@ -237,13 +237,13 @@ int run_stubs_create(const struct run_mounts *m, struct run_stubs *ret, struct e
 	const struct build_workspace *w = m->workspace;
 	CLEANUP(stubs_done)
 	struct stubs s = {.paths = &ret->paths, .image = -1, .root = -1, .upper = -1};
-	int rc = lease_mount(w->lease, &w->parent, &s.image, NULL, e);
+	int rc = cache_handle_mount(w->handle, &w->parent, &s.image, NULL, e);
 
 	if (rc < 0)
 		return rc;
 	stubs_find(&s, m);
 	if (s.missing.n || s.cwd || s.volumes.n) {
-		rc = workspace_open(w->lease, &w->parent, &ret->workspace, e);
+		rc = workspace_open(w->handle, &w->parent, &ret->workspace, e);
 		if (rc == 0)
 			rc = stubs_create(&s, &ret->workspace, m->step->run->user, e);
 		if (rc < 0)

@@ -69,7 +69,7 @@ static int image_squash(const struct solver *s, const struct build_state *base,
 {
 	struct build_state full = image->state;
 
-	if (lease_squash(s->job->lease, base, &full, &image->state, e) < 0)
+	if (cache_handle_squash(s->job->handle, base, &full, &image->state, e) < 0)
 		return e->code;
 	*LIST_ADD(&image->config.history) = (struct image_history){
 		.created_ns = image->config.created_ns,
@@ -105,7 +105,7 @@ static int image_assemble(const struct solver *s, uint32_t target, struct build_
 	image->state.forced = stage->forced;
 	str_set(&config->rootfs.type, "layers");
 	strs_done(&config->rootfs.diff_ids);
-	return lease_diff_ids(s->job->lease, &image->state, &config->rootfs.diff_ids, e);
+	return cache_handle_diff_ids(s->job->handle, &image->state, &config->rootfs.diff_ids, e);
 }
 
 static void cache_entries_add(const struct solver_stage *stage, bool final,

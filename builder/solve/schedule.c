@@ -166,10 +166,10 @@ static int stage_tree(struct solver_stage *stage, const struct build_tree **ret,
 	(void)pthread_mutex_lock(&s->mounts);
 	if (tree->root < 0) {
 		tree->version = stage->state.exported[0] ? stage->state.exported : NULL;
-		rc = lease_exact_times(s->job->lease, &stage->state, s->job->cancel, e);
+		rc = cache_handle_exact_times(s->job->handle, &stage->state, s->job->cancel, e);
 		if (rc == 0)
-			rc = lease_mount(s->job->lease, &stage->state, &tree->root, &tree->layers,
-					 e);
+			rc = cache_handle_mount(s->job->handle, &stage->state, &tree->root,
+						&tree->layers, e);
 	}
 	(void)pthread_mutex_unlock(&s->mounts);
 	*ret = tree;

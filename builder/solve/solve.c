@@ -35,7 +35,7 @@ static int prior_result_resolve(const struct build_job *job, const char *key, co
 	if (origin)
 		*origin++ = '\0';
 	if (*chain)
-		rc = lease_chain(job->lease, chain, &ret->state, e);
+		rc = cache_handle_chain(job->handle, chain, &ret->state, e);
 	(void)snprintf(ret->state.origin, sizeof ret->state.origin, "%.*s", DIGEST_TEXT_LEN,
 		       str_or_empty(origin));
 	ret->state.forced = origin && strstr(origin, BUILD_FORCED_SUFFIX);
@@ -115,7 +115,7 @@ static int dockerfile_run(struct solver *s, const struct build_dockerfile *file,
 	*epoch_s = TAKE_PTR(plan.epoch_s);
 	s->plan = &plan;
 	rc = solver_run(s, e);
-	lease_steps_done(s->job->lease);
+	cache_handle_steps_done(s->job->handle);
 	if (rc == 0)
 		rc = solver_result(s, ret, e);
 	solver_done(s);

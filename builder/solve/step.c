@@ -54,8 +54,8 @@ static int lookup_local(struct attempt *a, enum key_kind kind, struct err *e)
 {
 	struct build_state *recorded = &a->step->recorded;
 	auto_free char *found = NULL;
-	int rc = lease_lookup_text(a->solver->job->lease, a->step->keys[kind].text, recorded,
-				   reads_stages(a->plan) ? &found : NULL, e);
+	int rc = cache_handle_lookup_text(a->solver->job->handle, a->step->keys[kind].text,
+					  recorded, reads_stages(a->plan) ? &found : NULL, e);
 	const char *text = str_or_empty(found);
 	size_t n = strcspn(text, "\n");
 
@@ -77,7 +77,8 @@ static int lookup_remote(struct attempt *a, const char *key, struct err *e)
 
 	if (rc != CACHE_HIT)
 		return rc;
-	rc = lease_import(job->lease, parent, &imported, job->request->epoch_s, recorded, e);
+	rc = cache_handle_import(job->handle, parent, &imported, job->request->epoch_s, recorded,
+				 e);
 	a->is_new = true;
 	memcpy(recorded->origin, imported.origin, sizeof recorded->origin);
 	return rc < 0 ? rc : CACHE_HIT;
@@ -172,7 +173,7 @@ static int execute(struct attempt *a, struct err *e)
 		if (solver_input_tree(a->solver, step_input(plan, i), &trees[i], e) < 0)
 			return e->code;
 	(void)progress_start(job->progress, a->step->vertex);
-	if (plan->run && lease_exact_times(job->lease, parent, job->cancel, e) < 0)
+	if (plan->run && cache_handle_exact_times(job->handle, parent, job->cancel, e) < 0)
 		return e->code;
 	if (plan->run)
 		return run_execute(job, &run, result, &a->exit_code, e);
@@ -192,9 +193,9 @@ static int record_key(const struct attempt *a, enum key_kind kind, struct err *e
 	(void)buf_adds(&text, a->step->recorded.origin);
 	if (kind == KEY_DEFINITION)
 		step_input_lineages(a->solver, a->plan, &text);
-	return lease_record_text(a->solver->job->lease, a->step->keys[kind].text,
-				 &a->step->recorded, a->plan->instruction,
-				 reads_stages(a->plan) ? buf_text(&text) : NULL, e);
+	return cache_handle_record_text(a->solver->job->handle, a->step->keys[kind].text,
+					&a->step->recorded, a->plan->instruction,
+					reads_stages(a->plan) ? buf_text(&text) : NULL, e);
 }
 
 /*
@@ -214,7 +215,7 @@ static int record(struct attempt *a, struct err *e)
 		if (keys[kind].text[0] && !a->known[kind])
 			rc = record_key(a, (enum key_kind)kind, e);
 	if (rc == 0 && a->is_new && a->plan->run)
-		rc = lease_revoke(a->solver->job->lease, a->step->lineage.text, e);
+		rc = cache_handle_revoke(a->solver->job->handle, a->step->lineage.text, e);
 	return rc;
 }
 
@@ -264,7 +265,7 @@ static int execute_once(struct attempt *a, struct err *e)
 	int rc = key_claim(s->shared, key, s->job->cancel, &claim, e);
 
 	if (rc == 0)
-		rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
+		rc = cache_handle_lookup(s->job->handle, key, &a->step->recorded, e);
 	if (rc == CACHE_MISS)
 		return execute_and_record(a, e);
 	return rc < 0 || record(a, e) < 0 ? e->code : CACHE_HIT;
@@ -309,7 +310,7 @@ static int link_step_solve(struct attempt *a, struct err *e)
 	if (fits < 0)
 		return fits;
 	if (fits)
-		return lease_stack(job->lease, parent, &step->recorded, &step->state, e) < 0
+		return cache_handle_stack(job->handle, parent, &step->recorded, &step->state, e) < 0
 			       ? e->code
 			       : rc;
 	copy.link = false;
@@ -328,7 +329,7 @@ static bool is_global_args(const struct solver_stage *stage)
 static int metadata_step_solve(struct attempt *a, const struct solver_step *previous, struct err *e)
 {
 	struct solver_stage *stage = a->stage;
-	struct build_lease *lease = a->solver->job->lease;
+	struct cache_handle *handle = a->solver->job->handle;
 	const char *text = step_metadata(a->solver, a->plan);
 	bool follows_hit = previous->vertex && previous->vertex->cached;
 	bool reuse = !stage->plan->no_cache && !stage->forced;
@@ -339,7 +340,7 @@ static int metadata_step_solve(struct attempt *a, const struct solver_step *prev
 		return follows_hit;
 	stage_key_extend(stage, text);
 	/* The record only has the time at which the instruction was first built. */
-	rc = local = reuse ? lease_lookup(lease, stage->key.text, &found, e) : CACHE_MISS;
+	rc = local = reuse ? cache_handle_lookup(handle, stage->key.text, &found, e) : CACHE_MISS;
 	if (rc == CACHE_MISS && reuse)
 		rc = remote_cache_lookup(a->solver->remote, stage->key.text, a->step->vertex,
 					 &found, e);
@@ -350,7 +351,7 @@ static int metadata_step_solve(struct attempt *a, const struct solver_step *prev
 	recorded->origin[0] = '\0';
 	recorded->created_ns = rc == CACHE_HIT ? found.created_ns : clock_wall_ns();
 	if (local == CACHE_MISS &&
-	    lease_record(lease, stage->key.text, recorded, a->plan->instruction, e) < 0)
+	    cache_handle_record(handle, stage->key.text, recorded, a->plan->instruction, e) < 0)
 		return e->code;
 	return rc;
 }
@@ -477,9 +478,9 @@ bool stage_is_outdated(const struct solver_stage *stage)
 		const char *key = step->keys[KEY_DEFINITION].text;
 		struct build_state now = {0};
 
-		if (step->by_definition &&
-		    (lease_lookup(stage->solver->job->lease, key, &now, NULL) != CACHE_HIT ||
-		     now.created_ns != step->recorded.created_ns))
+		if (step->by_definition && (cache_handle_lookup(stage->solver->job->handle, key,
+								&now, NULL) != CACHE_HIT ||
+					    now.created_ns != step->recorded.created_ns))
 			return true;
 	}
 	return false;

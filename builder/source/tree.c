@@ -31,7 +31,7 @@ int source_tree_open(const struct build_job *job, const struct cache_dir_options
 	int rc;
 
 	t->tree = (struct build_tree){.root = -1, .file_digest = indexed_digest, .arg = t};
-	rc = cache_dir_open(job->lease, options, job->cancel, &t->dir, e);
+	rc = cache_dir_open(job->handle, options, job->cancel, &t->dir, e);
 	if (rc < 0)
 		return rc;
 	*LIST_ADD(&t->tree.layers) = xasprintf("%s/" SOURCE_FILES, t->dir->path);

@@ -16,7 +16,7 @@
 #include "manager/store/store_index.h"
 #include "model/service/placeholder.h"
 #include "model/swarm/encryption.h"
-#include "model/swarm/lease.h"
+#include "model/swarm/registration.h"
 #include "model/service/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/labels.h"
@@ -40,7 +40,7 @@ static bool name_is_taken(const struct policy *p, const char *name)
 {
 	auto_free char *lower = xstrdup(name);
 	const struct service *svc;
-	const struct lease *lease;
+	const struct registration *registration;
 	struct store_search w;
 
 	if (!p->store) /* see unknown_network_check() */
@@ -54,9 +54,10 @@ static bool name_is_taken(const struct policy *p, const char *name)
 	while ((svc = store_search_next(&w)))
 		if (is_foreign_service(p, svc, name))
 			return true;
-	store_search_start(&w, p->store, store_range_text(KIND_LEASE, INDEX_FOLDED_NAME, name));
-	while ((lease = store_search_next(&w)))
-		if (strcasecmp(lease->request.name, name) == 0)
+	store_search_start(&w, p->store,
+			   store_range_text(KIND_REGISTRATION, INDEX_FOLDED_NAME, name));
+	while ((registration = store_search_next(&w)))
+		if (strcasecmp(registration->request.name, name) == 0)
 			return true;
 	return false;
 }

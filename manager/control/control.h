@@ -45,9 +45,9 @@ enum control_op {
 	 * autoscaling status.
 	 */
 	CONTROL_TASKS_MEASURED = 24,
-	CONTROL_NODE_LEFT = 30,    /* an agent left deliberately and stopped its tasks */
-	CONTROL_NODE_CERTIFY = 34, /* a node is about to get a certificate for a new key */
-	CONTROL_NODE_LEASES = 40,  /* the full set of leases that node `id` requests */
+	CONTROL_NODE_LEFT = 30,          /* an agent left deliberately and stopped its tasks */
+	CONTROL_NODE_CERTIFY = 34,       /* a node is about to get a certificate for a new key */
+	CONTROL_NODE_REGISTRATIONS = 40, /* all those that node `id` requests */
 	CONTROL_WEBHOOK_SET = 45,
 	CONTROL_WEBHOOK_REMOVE = 46,
 	CONTROL_WEBHOOK_RESULT = 47, /* the outcome of a delivery to webhook `id` */
@@ -129,8 +129,8 @@ struct control_request {
 	uint32_t kind;                   /* SECRET_x: KIND_SECRET or KIND_CONFIG */
 	uint64_t check; /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's check index */
 	bool stop;      /* SERVICE_REBALANCE: stop the rebalance in progress */
-	struct lease_requests requests;  /* NODE_LEASES */
-	LIST_OF(struct task_load) loads; /* TASKS_MEASURED */
+	struct registration_requests requests; /* NODE_REGISTRATIONS */
+	LIST_OF(struct task_load) loads;       /* TASKS_MEASURED */
 	/*
 	 * NODES_ALIVE, as seen by manager `id`: hosts that do not respond, hosts that have only
 	 * just stopped responding, and manager hosts that do respond.
@@ -276,7 +276,7 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 int control_node_join(struct control *c, const struct control_request *r, struct err *e);
 int control_network_create(struct control *c, const struct control_request *r, struct err *e);
 int control_network_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_node_leases(struct control *c, const struct control_request *r, struct err *e);
+int control_node_registrations(struct control *c, const struct control_request *r, struct err *e);
 int control_task_status(struct control *c, const struct control_request *r, struct err *e);
 int control_node_seen(struct control *c, const struct control_request *r, struct err *e);
 int control_nodes_lost(struct control *c, const struct control_request *r, struct err *e);
@@ -329,4 +329,4 @@ int control_slot_rebind(struct control *c, const struct service *svc, uint64_t s
 /* Stores the volumes in a node's description as an object of their own. */
 void control_node_volumes(struct control *c, struct node *n);
 /* Returns -EBUSY if a standalone container is attached to the network. */
-int control_leases_check(const struct store *view, const char *network, struct err *e);
+int control_registrations_check(const struct store *view, const char *network, struct err *e);

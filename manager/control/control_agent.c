@@ -301,7 +301,7 @@ int control_tasks_orphaned(struct control *c, const struct control_request *r, s
 int control_node_left(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct node *n = r->id ? store_node(c->view, r->id) : NULL;
-	const struct object *lease;
+	const struct object *registration;
 	struct store_walk w;
 
 	if (!n)
@@ -315,8 +315,9 @@ int control_node_left(struct control *c, const struct control_request *r, struct
 		table_free(&tunnel_end_table, TAKE_PTR(left->description.tunnel));
 		changes_update(c->out, &n->o, &left->o, c->now_ns);
 	}
-	for (store_walk_node_leases(&w, c->view, n->o.id); (lease = store_walk_next(&w));)
-		changes_delete(c->out, lease);
+	for (store_walk_node_registrations(&w, c->view, n->o.id);
+	     (registration = store_walk_next(&w));)
+		changes_delete(c->out, registration);
 	control_node_orphan(c, n->o.id, NODE_HAS_LEFT);
 	return 0;
 }

@@ -169,8 +169,9 @@ int control_network_remove(struct control *c, const struct control_request *r, s
 			       "rpc error: code = FailedPrecondition desc = network %s is in use "
 			       "by service %s",
 			       o->id, access_name(c->token, c->view, &user->o));
-	rc = ((const struct network *)o)->spec.ingress ? ingress_remove_check(c->view, e)
-						       : control_leases_check(c->view, o->id, e);
+	rc = ((const struct network *)o)->spec.ingress
+		     ? ingress_remove_check(c->view, e)
+		     : control_registrations_check(c->view, o->id, e);
 	if (rc < 0 && access_is_scoped(c->token)) /* the message names what the token may not see */
 		return err_set(e, rc,
 			       "rpc error: code = FailedPrecondition desc = network %s is in use "

@@ -341,7 +341,7 @@ static void stack_prune(struct stack_change *x)
 }
 
 /* Warns once about each service that the files have dropped since the current version. */
-static void stack_leftovers_warn(struct stack_change *x)
+static void stack_dropped_services_warn(struct stack_change *x)
 {
 	const struct stack_version *v = stack_version_find(x->control->view, x->request->name, 0);
 	auto_strset listed = {0};
@@ -451,7 +451,7 @@ static void stack_content_apply(struct stack_change *x)
 	if (x->target || x->request->prune)
 		stack_prune(x);
 	else
-		stack_leftovers_warn(x);
+		stack_dropped_services_warn(x);
 	STRS_EACH (name, &x->request->external_networks)
 		external_network_check(x, name);
 	LIST_EACH (spec, &x->content->networks)

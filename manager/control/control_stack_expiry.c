@@ -268,8 +268,8 @@ void stack_volumes_expire(struct stack_change *x)
 	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));)
 		if (store_get(c->view, KIND_NODE_VOLUMES, n->o.id) ||
 		    stack_runs_on(c->view, stack, n->o.id, false))
-			*LIST_ADD(&d->leftovers) = (struct slot_leftover){.kind = LEFTOVER_EXPIRED,
-									  .node = xstrdup(n->o.id)};
+			*LIST_ADD(&d->cleanups) = (struct slot_cleanup){.kind = CLEANUP_EXPIRED,
+									.node = xstrdup(n->o.id)};
 	changes_create(c->out, &d->o);
 	x->result->volumes_expire = true;
 }

@@ -166,7 +166,7 @@ static void result_record(const struct recording *x, struct slot_data *d)
 	}
 	if (d->backup && d->backup->running && result_is_for(x, d->backup->run, d->node))
 		backup_record(x, d->backup);
-	LIST_EACH (left, &d->leftovers) {
+	LIST_EACH (left, &d->cleanups) {
 		if (!result_is_for(x, left->id, left->node))
 			continue;
 		if (x->r->outcome == ORDER_FAILED) {
@@ -174,7 +174,7 @@ static void result_record(const struct recording *x, struct slot_data *d)
 			left->failed = x->now_ns;
 		}
 		if (x->r->outcome == ORDER_SUCCEEDED)
-			slot_leftover_remove(d, left);
+			slot_cleanup_remove(d, left);
 		else if (x->r->error || !left->id)
 			error_record(x, &left->error);
 		break;

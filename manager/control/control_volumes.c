@@ -155,12 +155,12 @@ int slot_is_free(const struct slot_request *x, struct err *e)
 			       "a %s is in progress; wait for it, or end it with `shoal service "
 			       "move --cancel`",
 			       operation_kind_names[op->kind]);
-	if (x->d->leftovers.n >= LIMIT_SLOT_LEFTOVERS)
+	if (x->d->cleanups.n >= LIMIT_SLOT_CLEANUPS)
 		return err_set(
 			e, -EBUSY,
 			"%u of its former nodes have yet to set their copies aside; start or "
 			"remove those nodes",
-			LIMIT_SLOT_LEFTOVERS);
+			LIMIT_SLOT_CLEANUPS);
 	if (slot_group_apply(x->c->view, &x->group, x->d, e) < 0)
 		return e->code;
 	if (x->partial && x->d->volumes.n == x->d->borrowed.n)

@@ -90,7 +90,7 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 		NOTIFY(KIND_NETWORK, network);
 		NOTIFY(KIND_SECRET, secret);
 		NOTIFY(KIND_CONFIG, secret);
-		NOTIFY(KIND_LEASE, lease);
+		NOTIFY(KIND_REGISTRATION, registration);
 		NOTIFY(KIND_REMOVED_NODE, removed_node);
 		NOTIFY(KIND_BINDINGS, bindings);
 		NOTIFY(KIND_NODE_VOLUMES, node_volumes);

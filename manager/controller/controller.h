@@ -94,8 +94,8 @@ struct controller_class {
 		     const struct task *cur);
 	void (*network)(struct controller *c, const struct store *s, const struct network *old,
 			const struct network *cur);
-	void (*lease)(struct controller *c, const struct store *s, const struct lease *old,
-		      const struct lease *cur);
+	void (*registration)(struct controller *c, const struct store *s,
+			     const struct registration *old, const struct registration *cur);
 	/* Secrets and configs. */
 	void (*secret)(struct controller *c, const struct store *s, const struct secret *old,
 		       const struct secret *cur);

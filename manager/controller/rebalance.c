@@ -1,11 +1,11 @@
 /*
- * The rebalancer, which moves running tasks to less loaded nodes.
+ * The rebalancer, which relocates running tasks to less loaded nodes.
  *
- * It moves a limited number of a replicated service's tasks at a time, starting each replacement
- * first, until no move would improve the spread. A run starts on request or, with the label
- * shoal.rebalance=auto, when the set of schedulable nodes changes. Progress is stored in the
- * service and its tasks, so a new leader can resume. Updates take precedence: while one is open, no
- * move starts and pending moves are abandoned.
+ * It relocates a limited number of a replicated service's tasks at a time, starting each
+ * replacement first, until no relocation would improve the spread. A run starts on request or, with
+ * the label shoal.rebalance=auto, when the set of schedulable nodes changes. Progress is stored in
+ * the service and its tasks, so a new leader can resume. Updates take precedence: while one is
+ * open, no relocation starts and pending relocations are abandoned.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -14,7 +14,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/controller/holds.h"
-#include "manager/controller/move.h"
+#include "manager/controller/relocation.h"
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_spec.h"
 #include "model/value/labels.h"
@@ -22,7 +22,7 @@
 /* A service that is being rebalanced, rebalances automatically, or has tasks from a rebalance. */
 struct balance {
 	char *id;
-	struct idset moves; /* replacement tasks whose move is not over */
+	struct idset relocations; /* replacement tasks whose relocation is not over */
 	UT_hash_handle hh;
 };
 
@@ -42,11 +42,11 @@ struct balance_step {
 	struct controller_step *step;
 	struct balance *b;
 	const struct service *svc;
-	struct move_rules rules;
+	struct relocation_rules rules;
 	struct service *edit; /* modified copy of the service, or NULL */
-	uint64_t busy;        /* moves that count against the parallelism */
+	uint64_t busy;        /* relocations that count against the parallelism */
 	bool stale;           /* a task is waiting for an update that has not started */
-	bool began;           /* this step started a move */
+	bool began;           /* this step started a relocation */
 	const struct task *leaves;
 };
 
@@ -76,7 +76,7 @@ static void balance_drop(struct controller_rebalance *c, struct balance *b)
 		return;
 	HASH_DEL(c->balances, b);
 	wakes_clear(&c->wakes, b->id);
-	idset_done(&b->moves);
+	idset_done(&b->relocations);
 	free(b->id);
 	free(b);
 }
@@ -113,15 +113,15 @@ static void rebalance_failure_count(struct balance_step *s, const struct task *t
 
 	free(r->message);
 	r->message = xasprintf("rebalance in progress; task %s could not replace %s: %s", t->o.id,
-			       t->move->of, why);
-	if (++r->failed < LIMIT_MOVE_FAILURES)
+			       t->relocation->of, why);
+	if (++r->failed < LIMIT_RELOCATION_FAILURES)
 		return;
 	r->state = REBALANCE_PAUSED;
 	r->completed = s->step->now_ns;
 	free(r->message);
 	r->message = xasprintf("rebalance paused after %" PRIu64
 			       " failed moves: task %s could not replace %s: %s",
-			       r->failed, t->o.id, t->move->of, why);
+			       r->failed, t->o.id, t->relocation->of, why);
 }
 
 static void rebalance_complete(struct balance_step *s)
@@ -136,47 +136,47 @@ static void rebalance_complete(struct balance_step *s)
 			       r->moved, r->moved == 1 ? "task was" : "tasks were");
 }
 
-/* ---- Moves in progress ---- */
+/* ---- Relocations in progress ---- */
 
-/* Advances one move. Returns when to check it again. */
-static int64_t move_step(struct balance_step *s, const char *id)
+/* Advances one relocation. Returns when to check it again. */
+static int64_t relocation_step(struct balance_step *s, const char *id)
 {
 	const struct task *t = store_task(s->step->store, id);
-	bool monitored = rebalance_is_moving(s->svc) && t && t->move &&
-			 t->move->run == s->svc->rebalance->number;
+	bool monitored = rebalance_is_moving(s->svc) && t && t->relocation &&
+			 t->relocation->run == s->svc->rebalance->number;
 	int64_t until;
-	enum move_state state = move_evaluate(s->step, &s->rules, t, &until);
+	enum relocation_state state = relocation_evaluate(s->step, &s->rules, t, &until);
 
 	/* An update takes precedence, unless the replacement is already running. */
-	if (state == MOVE_STARTING && (!monitored || update_is_open(s->svc->update_status)))
-		state = MOVE_DROPPED;
-	if (state == MOVE_RUNS) {
-		move_settle(s->step, t);
+	if (state == RELOCATION_STARTING && (!monitored || update_is_open(s->svc->update_status)))
+		state = RELOCATION_DROPPED;
+	if (state == RELOCATION_RUNS) {
+		relocation_settle(s->step, t);
 		if (monitored)
 			status_edit(s)->moved++;
-	} else if (state == MOVE_FAILED || state == MOVE_DROPPED) {
-		move_give_up(s->step, t);
-		if (monitored && state == MOVE_FAILED &&
+	} else if (state == RELOCATION_FAILED || state == RELOCATION_DROPPED) {
+		relocation_give_up(s->step, t);
+		if (monitored && state == RELOCATION_FAILED &&
 		    rebalance_is_moving(s->edit ? s->edit : s->svc))
 			rebalance_failure_count(s, t);
-	} else if (state == MOVE_OVER) {
-		(void)idset_remove(&s->b->moves, id);
+	} else if (state == RELOCATION_OVER) {
+		(void)idset_remove(&s->b->relocations, id);
 	}
-	s->busy += state == MOVE_STARTING || state == MOVE_DELAYED;
+	s->busy += state == RELOCATION_STARTING || state == RELOCATION_DELAYED;
 	return until;
 }
 
 /*
- * Stops at the first move that makes a change, because one move's old task may be another move's
+ * Stops at the first relocation that makes a change, because its old task may be another one's
  * new task.
  */
-static void moves_step(struct balance_step *s)
+static void relocations_step(struct balance_step *s)
 {
 	int64_t next = INT64_MAX, until;
 	size_t before = s->step->out->n;
 
-	IDSET_EACH (entry, &s->b->moves) {
-		until = move_step(s, entry->id);
+	IDSET_EACH (entry, &s->b->relocations) {
+		until = relocation_step(s, entry->id);
 		next = MIN_OF(next, until);
 		if (s->step->out->n > before)
 			return;
@@ -187,22 +187,24 @@ static void moves_step(struct balance_step *s)
 		wakes_set(&s->c->wakes, s->b->id, next);
 }
 
-/* ---- Choosing the next move ---- */
+/* ---- Choosing the next relocation ---- */
 
 /*
- * Adjusts the scheduler's totals as if all pending moves had finished: the old task stops counting,
- * and its replacement counts on the destination. With `there` false, undoes the adjustment.
+ * Adjusts the scheduler's totals as if all pending relocations had finished: the old task stops
+ * counting, and its replacement counts on the destination. With `there` false, undoes the
+ * adjustment.
  */
 static void sums_shift(struct controller_rebalance *c, const struct store *store, bool there)
 {
 	IDSET_EACH (entry, &c->starting) {
 		const struct task *newer = store_task(store, entry->id);
-		const struct task *old =
-			newer && newer->move ? store_task(store, newer->move->of) : NULL;
+		const struct task *old = newer && newer->relocation
+						 ? store_task(store, newer->relocation->of)
+						 : NULL;
 		struct sched_group g;
 		bool active;
 
-		if (!old || !move_is_starting(newer) ||
+		if (!old || !relocation_is_starting(newer) ||
 		    !controller_task_holds(store, old, &g, &active) || !active)
 			continue;
 		if (there)
@@ -225,7 +227,7 @@ static bool is_doubled(const struct controller_rebalance *c, const struct store 
 	IDSET_EACH (entry, (struct idset *)(uintptr_t)&c->starting) {
 		const struct task *newer = store_task(store, entry->id);
 
-		if (newer && newer->move && strcmp(newer->move->of, t->o.id) == 0)
+		if (newer && newer->relocation && strcmp(newer->relocation->of, t->o.id) == 0)
 			return true;
 	}
 	return false;
@@ -249,14 +251,14 @@ static bool may_leave(void *arg, const char *node)
 			continue;
 		}
 		if (t->status.state == TASK_RUNNING && t->desired == TASK_RUNNING &&
-		    !move_is_starting(t) && !is_doubled(s->c, s->step->store, t) &&
+		    !relocation_is_starting(t) && !is_doubled(s->c, s->step->store, t) &&
 		    (!s->leaves || t->o.created > s->leaves->o.created))
 			s->leaves = t;
 	}
 	return s->leaves != NULL;
 }
 
-static bool rebalance_choose(struct balance_step *s, struct sched_move *ret)
+static bool rebalance_choose(struct balance_step *s, struct sched_relocation *ret)
 {
 	const struct store *store = s->step->store;
 	struct sched_group g;
@@ -280,17 +282,17 @@ static uint64_t nodes_hash(const struct controller_rebalance *c)
 
 /*
  * Automatic rebalancing: reevaluates the spread if the set of schedulable nodes has changed. Starts
- * a run only if there is a task to move.
+ * a run only if there is a task to relocate.
  */
 static void balance_reevaluate(struct balance_step *s)
 {
 	struct rebalance_status *r;
-	struct sched_move move;
+	struct sched_relocation relocation;
 	bool found;
 
 	if (s->svc->balanced_nodes == nodes_hash(s->c) || update_is_open(s->svc->update_status))
 		return;
-	found = rebalance_choose(s, &move);
+	found = rebalance_choose(s, &relocation);
 	if (!found && s->stale)
 		return;
 	s->edit = object_clone(&s->svc->o);
@@ -304,19 +306,20 @@ static void balance_reevaluate(struct balance_step *s)
 	r->message = xstrdup("rebalance in progress");
 }
 
-static void move_next(struct balance_step *s)
+static void relocation_next(struct balance_step *s)
 {
-	struct sched_move move;
+	struct sched_relocation relocation;
 
 	if (s->busy >= s->rules.parallelism)
 		return;
-	s->began = rebalance_choose(s, &move);
+	s->began = rebalance_choose(s, &relocation);
 	if (s->began)
-		move_begin(s->step, s->svc, s->leaves, s->svc->rebalance->number, move.to);
+		relocation_begin(s->step, s->svc, s->leaves, s->svc->rebalance->number,
+				 relocation.to);
 	else if (s->stale)
 		rebalance_explain(
 			s, "rebalance in progress; waiting: a pending update must run first");
-	else if (!idset_count(&s->b->moves))
+	else if (!idset_count(&s->b->relocations))
 		rebalance_complete(s);
 }
 
@@ -331,10 +334,10 @@ static void rebalance_advance(struct balance_step *s)
 		rebalance_explain(s,
 				  "rebalance in progress; waiting: the service is being updated");
 	else
-		move_next(s);
+		relocation_next(s);
 }
 
-/* Returns true if a move was started. */
+/* Returns true if a relocation was started. */
 static bool rebalance_service_step(struct controller_rebalance *c, struct controller_step *step,
 				   const char *id)
 {
@@ -348,9 +351,9 @@ static bool rebalance_service_step(struct controller_rebalance *c, struct contro
 		balance_drop(c, s.b);
 		return false;
 	}
-	move_rules_of(s.svc, &s.rules);
-	moves_step(&s);
-	/* Start the next move only once the results of earlier ones are in the store. */
+	relocation_rules_of(s.svc, &s.rules);
+	relocations_step(&s);
+	/* Start the next relocation only once the results of earlier ones are in the store. */
 	if (!s.edit && step->out->n == before)
 		rebalance_advance(&s);
 	if (s.edit)
@@ -370,7 +373,9 @@ static int64_t rebalance_step(struct controller *controller, struct controller_s
 
 		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS / 500)
 			return step->now_ns;
-		/* Choose the next move, for any service, only once this one is in the store. */
+		/*
+		 * Choose the next relocation, for any service, only once this one is in the store.
+		 */
 		if (rebalance_service_step(c, step, entry->id))
 			return step->now_ns;
 		if (controller_is_clean(step, before))
@@ -390,12 +395,12 @@ static void rebalance_task_event(struct controller *controller, const struct sto
 
 	(void)controller_holds_event(c->s, s, old, cur);
 	assert(t);
-	if (cur && move_is_unsettled(cur))
+	if (cur && relocation_is_unsettled(cur))
 		(void)idset_add(&c->starting, cur->o.id);
-	else if (t->move)
+	else if (t->relocation)
 		(void)idset_remove(&c->starting, t->o.id);
-	if (cur && cur->move && cur->move->run)
-		(void)idset_add(&balance_get(c, cur->service)->moves, cur->o.id);
+	if (cur && cur->relocation && cur->relocation->run)
+		(void)idset_add(&balance_get(c, cur->service)->relocations, cur->o.id);
 	if (balance_find(c, t->service))
 		(void)idset_add(&c->dirty, t->service);
 }

@@ -9,8 +9,8 @@
  * A job's task may have completed on a node that is down. Its successor is therefore held at READY
  * until it has a node. If the old node returns before that, its report decides whether it starts.
  *
- * Running tasks on drained nodes are moved by restart_drain.c. All history is kept in the tasks, so
- * a new leader makes the same decisions.
+ * Running tasks on drained nodes are relocated by restart_drain.c. All history is kept in the
+ * tasks, so a new leader makes the same decisions.
  */
 #include "manager/controller/restart.h"
 
@@ -143,7 +143,7 @@ static int64_t slot_wait_start(const struct store *s, const struct task *t, bool
 		return old->o.updated;
 	if (in_doubt) /* it may have been pending for long, so this is its last report */
 		return t->o.updated;
-	return t->update || t->move ? task_start_ns(t) : t->o.created;
+	return t->update || t->relocation ? task_start_ns(t) : t->o.created;
 }
 
 /* Starts a task that is held at READY if it is due, and otherwise schedules a wake-up. */
@@ -284,7 +284,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		step->behind = true;
 		return;
 	}
-	if (is_drain_move(t) && drain_move_step(c, step, svc, t))
+	if (is_drain_relocation(t) && drain_relocation_step(c, step, svc, t))
 		return;
 	if (slot_wanted(slot) != t) { /* an older task that is waiting for its replacement */
 		drain_older_step(c, step, slot, svc, t);
@@ -292,7 +292,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	}
 	if (volume_wait(c, step, t) || withheld_replace(c, step, slot, svc, t))
 		return;
-	if (move_drains(step->store, svc, t)) {
+	if (relocation_drains(step->store, svc, t)) {
 		drain_task_step(c, step, slot, svc, t);
 		return;
 	}
@@ -381,8 +381,8 @@ static bool task_needs_check(const struct store *s, const struct task *old, cons
 {
 	if (!task_is_wanted(t))
 		return false;
-	if (task_state_final(t->status.state) || t->desired == TASK_READY || is_drain_move(t) ||
-	    task_is_unreachable(t) || (!old && t->restarts))
+	if (task_state_final(t->status.state) || t->desired == TASK_READY ||
+	    is_drain_relocation(t) || task_is_unreachable(t) || (!old && t->restarts))
 		return true;
 	return t->node && (!old || !old->node || task_is_canary(old)) &&
 	       !node_keeps_tasks(store_node(s, t->node));
@@ -410,10 +410,10 @@ static void restart_task_event(struct controller *controller, const struct store
 	if (c->prepared.head && !(old && cur && task_is_ready(old) == task_is_ready(cur) &&
 				  old->desired == cur->desired))
 		drain_budget_touch(c, s, t->service);
-	if (cur && (cur->update || is_drain_move(cur)) && task_is_wanted(cur) &&
+	if (cur && (cur->update || is_drain_relocation(cur)) && task_is_wanted(cur) &&
 	    cur->status.state != TASK_RUNNING)
 		(void)idset_add(&c->starting, t->o.id);
-	else if (t->update || t->move)
+	else if (t->update || t->relocation)
 		(void)idset_remove(&c->starting, t->o.id);
 	if (cur && task_needs_check(s, old, cur))
 		(void)idset_add(&c->tasks, cur->o.id);

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "manager/controller/budget.h"
-#include "manager/controller/move.h"
+#include "manager/controller/relocation.h"
 
 struct controller_restart {
 	struct controller controller;
@@ -37,9 +37,9 @@ static inline bool restart_task_is_withheld(const struct service *svc, const str
 /* ---- restart_drain.c ---- */
 
 /* Returns true if the task is the unsettled replacement for a task on a drained node. */
-static inline bool is_drain_move(const struct task *t)
+static inline bool is_drain_relocation(const struct task *t)
 {
-	return t->move && move_is_unsettled(t) && !t->move->run;
+	return t->relocation && relocation_is_unsettled(t) && !t->relocation->run;
 }
 
 /*
@@ -48,12 +48,12 @@ static inline bool is_drain_move(const struct task *t)
  */
 void drain_task_step(struct controller_restart *c, struct controller_step *step,
 		     const struct slot *slot, const struct service *svc, const struct task *t);
-/* Advances a drain move. Returns false if `t` should now be handled like any other task. */
-bool drain_move_step(struct controller_restart *c, struct controller_step *step,
-		     const struct service *svc, const struct task *t);
+/* Advances a drain relocation. Returns false if `t` should now be handled like any other task. */
+bool drain_relocation_step(struct controller_restart *c, struct controller_step *step,
+			   const struct service *svc, const struct task *t);
 /*
  * Handles a task on a drained node whose replacement was created by the updater. If that is stuck,
- * the task is moved with the last good version instead, or else shut down.
+ * the task is relocated with the last good version instead, or else shut down.
  */
 void drain_older_step(struct controller_restart *c, struct controller_step *step,
 		      const struct slot *slot, const struct service *svc, const struct task *t);

@@ -24,15 +24,15 @@
 static bool task_is_stuck(const struct controller_step *step, const struct service *svc,
 			  const struct task *cur, int64_t *ret_due)
 {
-	struct move_rules rules;
+	struct relocation_rules rules;
 	int64_t due;
 
 	*ret_due = INT64_MAX;
 	if (cur->status.state == TASK_RUNNING)
 		return false;
-	if (move_is_unschedulable(step, cur, ret_due))
+	if (relocation_is_unschedulable(step, cur, ret_due))
 		return true;
-	move_rules_of(svc, &rules);
+	relocation_rules_of(svc, &rules);
 	due = time_after(step->gap, task_start_ns(cur), rules.deadline);
 	*ret_due = MIN_OF(*ret_due, due);
 	return step->now_ns >= due;
@@ -40,7 +40,7 @@ static bool task_is_stuck(const struct controller_step *step, const struct servi
 
 /*
  * Returns true if any new task of the update is stuck, which blocks the positions after it, or if a
- * drain is already moving an outdated task.
+ * drain is already relocating an outdated task.
  */
 static bool update_is_stuck(struct controller_restart *c, const struct controller_step *step,
 			    const struct service *svc)
@@ -60,7 +60,7 @@ static bool update_is_stuck(struct controller_restart *c, const struct controlle
 			continue;
 		c->is_stuck = t->template_version == svc->template_version
 				      ? t->update && task_is_stuck(step, svc, t, &due)
-				      : is_drain_move(t);
+				      : is_drain_relocation(t);
 	}
 	return c->is_stuck;
 }
@@ -73,7 +73,7 @@ static bool update_has_failed(const struct controller_step *step, const struct s
 		const struct task *t = slot_task(slot, i - 1);
 
 		if (t->update && t->update->run == svc->update.number && t->update->failed)
-			return t->restarts + 1 >= LIMIT_MOVE_FAILURES ||
+			return t->restarts + 1 >= LIMIT_RELOCATION_FAILURES ||
 			       !controller_may_restart(step->store, slot, svc, t);
 	}
 	return false;
@@ -96,7 +96,7 @@ static bool update_will_replace(struct controller_restart *c, const struct contr
 void drain_task_step(struct controller_restart *c, struct controller_step *step,
 		     const struct slot *slot, const struct service *svc, const struct task *t)
 {
-	struct move_rules rules;
+	struct relocation_rules rules;
 	int64_t again = 0;
 
 	if (!service_canary(svc) && !service_task_is_current(step->store, svc, t) &&
@@ -104,13 +104,14 @@ void drain_task_step(struct controller_restart *c, struct controller_step *step,
 		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
 		return;
 	}
-	move_rules_of(svc, &rules);
+	relocation_rules_of(svc, &rules);
 	for (size_t i = 0; i < slot->n; i++) {
-		const struct move_mark *m = slot_task(slot, i)->move;
+		const struct relocation_mark *m = slot_task(slot, i)->relocation;
 
-		/* Wait for any move that is already in progress in the slot. */
+		/* Wait for any relocation that is already in progress in the slot. */
 		if (!controller_is_current(step, &slot_task(slot, i)->o) ||
-		    move_is_starting(slot_task(slot, i)) || is_drain_move(slot_task(slot, i)))
+		    relocation_is_starting(slot_task(slot, i)) ||
+		    is_drain_relocation(slot_task(slot, i)))
 			return;
 		if (m && m->of && m->failed && strcmp(m->of, t->o.id) == 0)
 			again = MAX_OF(again, m->failed + rules.again);
@@ -118,7 +119,7 @@ void drain_task_step(struct controller_restart *c, struct controller_step *step,
 	if (step->now_ns < again)
 		wakes_set(&c->wakes, t->o.id, again);
 	else
-		move_begin(step, svc, t, 0, NULL);
+		relocation_begin(step, svc, t, 0, NULL);
 }
 
 /* Returns when the latest hand-over was whose successor is still starting, or `since_ns`. */
@@ -128,7 +129,7 @@ static int64_t hand_over_latest(const struct store *s, const struct service *svc
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
-		if ((t->move || t->update) && task_is_live(t) && !task_replaces(t) &&
+		if ((t->relocation || t->update) && task_is_live(t) && !task_replaces(t) &&
 		    t->status.state < TASK_RUNNING)
 			since_ns = MAX_OF(since_ns, task_start_ns(t));
 	return since_ns;
@@ -141,17 +142,17 @@ static int64_t hand_over_latest(const struct store *s, const struct service *svc
 static void drain_hand_over(struct controller_restart *c, struct controller_step *step,
 			    const struct service *svc, const struct task *t, const struct task *old)
 {
-	struct move_rules rules;
+	struct relocation_rules rules;
 	int64_t due;
 
-	move_rules_of(svc, &rules);
+	relocation_rules_of(svc, &rules);
 	due = time_after(step->gap, task_start_ns(t), rules.deadline);
 	if (step->now_ns >= due)
 		due = time_after(step->gap, hand_over_latest(step->store, svc, task_start_ns(t)),
 				 rules.deadline);
 	if ((step->now_ns >= due && !budget_stops(step, svc)) || !budget_covers(step->store, old) ||
 	    budget_allows(step, &c->slots, svc, rules.parallelism)) {
-		move_settle(step, t);
+		relocation_settle(step, t);
 		return;
 	}
 	(void)idset_add(&c->prepared, t->o.id);
@@ -170,30 +171,30 @@ void drain_budget_touch(struct controller_restart *c, const struct store *s, con
 	}
 }
 
-bool drain_move_step(struct controller_restart *c, struct controller_step *step,
-		     const struct service *svc, const struct task *t)
+bool drain_relocation_step(struct controller_restart *c, struct controller_step *step,
+			   const struct service *svc, const struct task *t)
 {
-	const struct task *old = store_task(step->store, t->move->of);
-	struct move_rules rules;
+	const struct task *old = store_task(step->store, t->relocation->of);
+	struct relocation_rules rules;
 	int64_t until, due;
-	enum move_state state;
+	enum relocation_state state;
 
-	move_rules_of(svc, &rules);
-	state = move_evaluate(step, &rules, t, &until);
-	if (state == MOVE_RUNS) {
-		move_settle(step, t);
+	relocation_rules_of(svc, &rules);
+	state = relocation_evaluate(step, &rules, t, &until);
+	if (state == RELOCATION_RUNS) {
+		relocation_settle(step, t);
 		return true;
 	}
 	if (!old || !task_is_wanted(old))
 		return false;
 	if (task_replaces(t) && task_is_live(old) && !restart_node_is_lost(step, old))
-		move_give_up(step, t); /* the drain was cancelled */
+		relocation_give_up(step, t); /* the drain was cancelled */
 	else if (task_replaces(t) && successor_is_prepared(step->store, t))
 		drain_hand_over(c, step, svc, t, old);
-	else if (state != MOVE_STARTING || restart_node_is_lost(step, t))
-		move_count_failure(step, t, old);
-	else if (move_is_unschedulable(step, t, &due))
-		move_settle(step, t); /* stop the old task; the new one stays pending */
+	else if (state != RELOCATION_STARTING || restart_node_is_lost(step, t))
+		relocation_count_failure(step, t, old);
+	else if (relocation_is_unschedulable(step, t, &due))
+		relocation_settle(step, t); /* stop the old task; the new one stays pending */
 	else
 		wakes_set(&c->wakes, t->o.id, MIN_OF(until, due));
 	return true;
@@ -206,11 +207,12 @@ void drain_older_step(struct controller_restart *c, struct controller_step *step
 	int64_t due;
 	bool waits = !t->global && restart_node_is_lost(step, t) &&
 		     controller_task_node_up(step->store, t);
-	/* Its moves failed too often in an earlier drain, so it waits for no replacement. */
-	bool gave_up =
-		t->move && t->move->tries >= LIMIT_MOVE_FAILURES && restart_node_is_lost(step, t);
+	/* Its relocations failed too often in an earlier drain, so it waits for no replacement. */
+	bool gave_up = t->relocation && t->relocation->tries >= LIMIT_RELOCATION_FAILURES &&
+		       restart_node_is_lost(step, t);
 
-	if (!newer || newer->move || !(waits || gave_up) || !controller_is_current(step, &newer->o))
+	if (!newer || newer->relocation || !(waits || gave_up) ||
+	    !controller_is_current(step, &newer->o))
 		return;
 	/* The newer task is about to stop without a successor, so this one must provide that. */
 	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer) ||
@@ -219,10 +221,11 @@ void drain_older_step(struct controller_restart *c, struct controller_step *step
 	} else if (!gave_up && !task_is_stuck(step, svc, newer, &due)) {
 		wakes_set(&c->wakes, t->o.id,
 			  MIN_OF(due, step->now_ns + LIMIT_DRAIN_WAIT_MS * NS_PER_MS));
-	} else if (!(t->move && t->move->tries) && move_drains(step->store, svc, t) &&
-		   move_good_template(step->store, svc, t)) {
+	} else if (!(t->relocation && t->relocation->tries) &&
+		   relocation_drains(step->store, svc, t) &&
+		   relocation_good_template(step->store, svc, t)) {
 		controller_task_desire(step, newer, TASK_SHUTDOWN);
-		move_begin(step, svc, t, 0, NULL);
+		relocation_begin(step, svc, t, 0, NULL);
 	} else {
 		controller_task_desire(step, t, TASK_SHUTDOWN);
 	}

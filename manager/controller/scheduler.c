@@ -155,7 +155,9 @@ void task_explain(struct controller_step *step, const struct task *t, const char
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-/* Places a task whose node is predetermined (a global task or a move), or explains why not. */
+/*
+ * Places a task whose node is predetermined (a global task or a relocation), or explains why not.
+ */
 static void task_place_on(struct controller_scheduler *c, struct controller_step *step,
 			  const struct sched_group *g, const struct task *t)
 {

@@ -3,7 +3,7 @@
  */
 #include <string.h>
 
-#include "manager/controller/move.h"
+#include "manager/controller/relocation.h"
 #include "manager/controller/restart.h"
 #include "manager/quota/gate.h"
 
@@ -35,7 +35,7 @@ void controller_slot_follow(struct controller_step *step, const struct service *
 			any = t;
 		if (!task_is_wanted(t))
 			continue;
-		if (task_is_live(t) && !move_is_unsettled(t) &&
+		if (task_is_live(t) && !relocation_is_unsettled(t) &&
 		    (!t->node || strcmp(t->node, str_or_empty(node)) == 0)) {
 			stays = true;
 			continue;

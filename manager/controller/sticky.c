@@ -354,7 +354,7 @@ static void sticky_data_event(struct controller *controller, const struct store 
 			      const struct slot_data *old, const struct slot_data *cur)
 {
 	container_of(controller, struct controller_sticky, controller)->reports |=
-		cur && cur->leftovers.n > (old ? old->leftovers.n : 0);
+		cur && cur->cleanups.n > (old ? old->cleanups.n : 0);
 }
 
 static void sticky_task_event(struct controller *controller, const struct store *s,

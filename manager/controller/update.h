@@ -19,7 +19,7 @@ enum position_state {
 	POSITION_STARTING,  /* the new task is starting; it counts as failed at `until` */
 	POSITION_PREPARED,  /* the new task is held, and waits only for the old one to be stopped */
 	POSITION_DELAYED,   /* the update delay lasts until `until`, or the task is unready */
-	POSITION_MONITORED, /* is monitored until `until`, or a drain is moving it */
+	POSITION_MONITORED, /* is monitored until `until`, or a drain is relocating it */
 	POSITION_UP,        /* the new task is running, which has not been recorded yet */
 	POSITION_FAILED,    /* the new task failed, which has not been recorded yet */
 	POSITION_SURPLUS,   /* has surplus wanted tasks */

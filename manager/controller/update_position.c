@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
-#include "manager/controller/move.h"
+#include "manager/controller/relocation.h"
 #include "manager/controller/update.h"
 #include "manager/quota/gate.h"
 #include "scheduler/scheduler.h"
@@ -68,18 +68,18 @@ static const struct task *position_better(const struct task *a, const struct tas
 }
 
 /*
- * Returns true if the task is an unsettled move, other than one that would bring the position up to
- * date. The updater ignores such tasks until it replaces the position.
+ * Returns true if the task is an unsettled relocation, other than one that would bring the position
+ * up to date. The updater ignores such tasks until it replaces the position.
  */
-static bool position_is_moving(const struct position_context *ctx, const struct slot *slot,
-			       const struct task *t)
+static bool position_is_relocating(const struct position_context *ctx, const struct slot *slot,
+				   const struct task *t)
 {
-	if (!move_is_unsettled(t))
+	if (!relocation_is_unsettled(t))
 		return false;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *other = slot_task(slot, i);
 
-		if (strcmp(other->o.id, t->move->of) == 0)
+		if (strcmp(other->o.id, t->relocation->of) == 0)
 			return task_is_wanted(other) &&
 			       (service_canary(ctx->svc) || !position_fits(ctx, t) ||
 				position_fits(ctx, other));
@@ -87,12 +87,12 @@ static bool position_is_moving(const struct position_context *ctx, const struct 
 	return false;
 }
 
-static size_t count_moving(const struct position_context *ctx, const struct slot *slot)
+static size_t count_relocating(const struct position_context *ctx, const struct slot *slot)
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
-		n += position_is_moving(ctx, slot, slot_task(slot, i));
+		n += position_is_relocating(ctx, slot, slot_task(slot, i));
 	return n;
 }
 
@@ -128,7 +128,8 @@ static void wanted_pair(const struct position_context *ctx, const struct slot *s
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (!task_is_wanted(t) || (slot->wanted > 1 && position_is_moving(ctx, slot, t)))
+		if (!task_is_wanted(t) ||
+		    (slot->wanted > 1 && position_is_relocating(ctx, slot, t)))
 			continue;
 		if (position_fits(ctx, t))
 			*ret_new = position_better(*ret_new, t);
@@ -341,13 +342,16 @@ static bool failed_earlier(const struct position_context *ctx, const struct slot
 	return task_has_finished(last) && last->status.state != TASK_COMPLETE;
 }
 
-/* Returns true if a drain has begun to move the old task because this run could not replace it. */
+/*
+ * Returns true if a drain has begun to relocate the old task because this run could not replace it.
+ */
 static bool drain_has_taken_over(const struct position_context *ctx, const struct slot *slot,
 				 const struct task *old)
 {
 	const struct update_status *u = ctx->svc->update_status;
 
-	return u && node_is_drained(ctx, old) && position_is_moving(ctx, slot, slot_wanted(slot)) &&
+	return u && node_is_drained(ctx, old) &&
+	       position_is_relocating(ctx, slot, slot_wanted(slot)) &&
 	       slot_wanted(slot)->o.created > u->started;
 }
 
@@ -400,7 +404,7 @@ void position_evaluate(const struct position_context *ctx, const struct slot *sl
 	    starting_evaluate(ctx, monitored, ret) && ret->state == POSITION_UP)
 		return;
 	wanted_pair(ctx, slot, &newer, &old);
-	if (slot->wanted - count_moving(ctx, slot) >
+	if (slot->wanted - count_relocating(ctx, slot) >
 	    (size_t)(newer != NULL) + (size_t)(old != NULL)) {
 		ret->state = POSITION_SURPLUS;
 		return;

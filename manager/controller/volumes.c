@@ -148,8 +148,8 @@ static void takeover_step(struct slot_step *x)
 	if (d->backup && d->backup->running)
 		slot_backup_end(d->backup, "the swarm's state was restored", x->step->now_ns);
 	standby_reset(x, false);
-	while (d->leftovers.n)
-		slot_leftover_remove(d, d->leftovers.v);
+	while (d->cleanups.n)
+		slot_cleanup_remove(d, d->cleanups.v);
 }
 
 /* Copies what the service says. Data on another node than before is unrelated to the standby's. */
@@ -168,7 +168,7 @@ static void service_follow(struct slot_step *x)
 }
 
 /* Returns whether the node must wait before it deletes the volumes of an expired stack. */
-static bool expired_must_wait(struct slot_step *x, struct slot_leftover *left)
+static bool expired_must_wait(struct slot_step *x, struct slot_cleanup *left)
 {
 	const struct node *n = store_node(x->store, left->node);
 
@@ -180,36 +180,36 @@ static bool expired_must_wait(struct slot_step *x, struct slot_leftover *left)
 	return true;
 }
 
-static void leftover_order(const struct slot_step *x, struct slot_leftover *left)
+static void cleanup_order(const struct slot_step *x, struct slot_cleanup *left)
 {
 	left->id = slot_step_id(x, "");
 	left->taken = 0; /* a standby copy may be gone from now on */
 }
 
 /*
- * Gives and withdraws the leftovers' orders. Volumes that a sticky slot has begun to use meanwhile
+ * Gives and withdraws the cleanups' orders. Volumes that a sticky slot has begun to use meanwhile
  * keep their names, and a standby copy stays whenever it may be the only one.
  */
-static void leftovers_step(struct slot_step *x)
+static void cleanups_step(struct slot_step *x)
 {
 	struct slot_data *d = x->d;
 
-	for (size_t i = d->leftovers.n; i-- > 0;) {
-		struct slot_leftover *left = &d->leftovers.v[i];
-		bool renames = left->kind != LEFTOVER_STANDBY;
+	for (size_t i = d->cleanups.n; i-- > 0;) {
+		struct slot_cleanup *left = &d->cleanups.v[i];
+		bool renames = left->kind != CLEANUP_STANDBY;
 
 		if (!store_node(x->store, left->node) ||
 		    (renames && (str_same(left->node, d->node) ||
 				 slot_volumes_are_shared(x->store, d, left->node))))
-			slot_leftover_remove(d, left);
+			slot_cleanup_remove(d, left);
 		else if (!renames && ((d->standby && !d->standby->taken) ||
 				      !slot_source_is_intact(x->store, d)))
 			str_set(&left->id, NULL);
 		else if (!left->id &&
 			 (!left->failed ||
 			  slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S)) &&
-			 (left->kind != LEFTOVER_EXPIRED || !expired_must_wait(x, left)))
-			leftover_order(x, left);
+			 (left->kind != CLEANUP_EXPIRED || !expired_must_wait(x, left)))
+			cleanup_order(x, left);
 	}
 }
 
@@ -236,7 +236,7 @@ static void slot_examine(struct slot_step *x)
 	}
 	last_copy_step(x);
 	backup_step(x, was);
-	leftovers_step(x);
+	cleanups_step(x);
 }
 
 /* Returns a new object if the service's labels call for one, and otherwise NULL. */
@@ -278,7 +278,7 @@ static void volumes_slot_step(struct controller_volumes *c, struct controller_st
 	slot_examine(&x);
 	if (x.wake_ns != INT64_MAX)
 		wakes_set(&c->wakes, id, x.wake_ns);
-	needed = x.d->operation || x.d->standby || x.d->backup || x.d->leftovers.n;
+	needed = x.d->operation || x.d->standby || x.d->backup || x.d->cleanups.n;
 	if (needed && !old) {
 		changes_create(step->out, &x.d->o);
 	} else if (needed && !table_equal(&slot_data_table, old, x.d)) {

@@ -29,12 +29,12 @@ static void phase_enter(struct slot_step *x, struct slot_operation *op, enum ope
 }
 
 /* With `copy`, the node renames the volumes only if it has installed that copy. */
-static void leftover_add(struct slot_step *x, enum leftover_kind kind, const char *node,
-			 const char *copy)
+static void cleanup_add(struct slot_step *x, enum cleanup_kind kind, const char *node,
+			const char *copy)
 {
-	struct slot_leftover *left = LIST_ADD(&x->d->leftovers);
+	struct slot_cleanup *left = LIST_ADD(&x->d->cleanups);
 
-	*left = (struct slot_leftover){.kind = kind, .node = xstrdup(node), .copy = xstrdup(copy)};
+	*left = (struct slot_cleanup){.kind = kind, .node = xstrdup(node), .copy = xstrdup(copy)};
 	slot_operation_volumes(x->d, &left->volumes);
 }
 
@@ -47,7 +47,7 @@ static void operation_fail(struct slot_step *x, struct slot_operation *op)
 {
 	/* A node that reports a failed installation has changed nothing. */
 	if (op->phase == OPERATION_INSTALLING && !op->done) {
-		leftover_add(x, LEFTOVER_STALE, op->to, op->copy);
+		cleanup_add(x, CLEANUP_STALE, op->to, op->copy);
 		if (uses_standby(x, op))
 			standby_reset(x, false);
 	}
@@ -63,8 +63,8 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 	bool moved = op->kind == OPERATION_MOVE;
 
 	if (op->from && !str_same(op->from, op->to))
-		leftover_add(x, moved || op->lossless ? LEFTOVER_STALE : LEFTOVER_DIVERGED,
-			     op->from, NULL);
+		cleanup_add(x, moved || op->lossless ? CLEANUP_STALE : CLEANUP_DIVERGED, op->from,
+			    NULL);
 	if (uses_standby(x, op))
 		table_done(&slot_standby_table, d->standby);
 	if (!moved || (d->standby && str_same(d->standby->node, op->to)))

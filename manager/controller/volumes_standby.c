@@ -24,11 +24,11 @@ static void standby_release(struct slot_data *d)
 {
 	struct slot_standby *s = d->standby;
 
-	if (s->node && d->leftovers.n < LIMIT_SLOT_LEFTOVERS)
-		*LIST_ADD(&d->leftovers) = (struct slot_leftover){.kind = LEFTOVER_STANDBY,
-								  .node = TAKE_PTR(s->node),
-								  .copy = TAKE_PTR(s->copy),
-								  .taken = s->taken};
+	if (s->node && d->cleanups.n < LIMIT_SLOT_CLEANUPS)
+		*LIST_ADD(&d->cleanups) = (struct slot_cleanup){.kind = CLEANUP_STANDBY,
+								.node = TAKE_PTR(s->node),
+								.copy = TAKE_PTR(s->copy),
+								.taken = s->taken};
 	table_done(&slot_standby_table, s);
 }
 
@@ -40,30 +40,30 @@ void standby_reset(struct slot_step *x, bool discard)
 		standby_release(d);
 	else if (d->standby)
 		table_done(&slot_standby_table, d->standby);
-	for (size_t i = d->leftovers.n; i-- > 0;) {
-		d->leftovers.v[i].taken = 0;
-		if (!discard && d->leftovers.v[i].kind == LEFTOVER_STANDBY)
-			slot_leftover_remove(d, &d->leftovers.v[i]);
+	for (size_t i = d->cleanups.n; i-- > 0;) {
+		d->cleanups.v[i].taken = 0;
+		if (!discard && d->cleanups.v[i].kind == CLEANUP_STANDBY)
+			slot_cleanup_remove(d, &d->cleanups.v[i]);
 	}
 }
 
 /* Makes the newest earlier copy the standby again, if the present one is incomplete. */
 static void standby_return(const struct slot_step *x, struct slot_standby *s)
 {
-	struct slot_leftover *newest = NULL, earlier;
+	struct slot_cleanup *newest = NULL, earlier;
 	struct slot_data *d = x->d;
 
-	LIST_EACH (left, &d->leftovers)
+	LIST_EACH (left, &d->cleanups)
 		if (left->taken > (newest ? newest->taken : 0) && store_node(x->store, left->node))
 			newest = left;
 	if (s->taken || !newest)
 		return;
-	earlier = (struct slot_leftover){.node = TAKE_PTR(newest->node),
-					 .copy = TAKE_PTR(newest->copy),
-					 .taken = newest->taken};
-	slot_leftover_remove(d, newest);
+	earlier = (struct slot_cleanup){.node = TAKE_PTR(newest->node),
+					.copy = TAKE_PTR(newest->copy),
+					.taken = newest->taken};
+	slot_cleanup_remove(d, newest);
 	standby_release(d);
-	/* No generation has this stamp, so the node's next report replaces `taken`. */
+	/* No version has this stamp, so the node's next report replaces `taken`. */
 	*s = (struct slot_standby){
 		.node = earlier.node, .copy = earlier.copy, .taken = earlier.taken, .stamp = -1};
 }

@@ -182,8 +182,8 @@ static void derived(struct netmap *m)
 }
 
 /*
- * Processes a slice of the services, tasks and leases, in that order. Returns true if more remain.
- * Objects created since the reset began are handled by netmap_event().
+ * Processes a slice of the services, tasks and registrations, in that order. Returns true if more
+ * remain. Objects created since the reset began are handled by netmap_event().
  */
 static bool derive_more(struct netmap *m)
 {
@@ -191,10 +191,10 @@ static bool derive_more(struct netmap *m)
 
 	for (unsigned n = 0; !m->world || n < DERIVE_TURN; n++) {
 		o = store_walk_next(&m->walk);
-		if (!o && m->walked == KIND_LEASE)
+		if (!o && m->walked == KIND_REGISTRATION)
 			return false;
 		if (!o) {
-			m->walked = m->walked == KIND_TASK ? KIND_LEASE : KIND_TASK;
+			m->walked = m->walked == KIND_TASK ? KIND_REGISTRATION : KIND_TASK;
 			store_pin_walk(&m->walk, m->pin, m->walked);
 		} else if ((o = store_get(m->store, o->kind, o->id))) {
 			netmap_event(m, NULL, o);

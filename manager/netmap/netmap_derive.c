@@ -1,5 +1,5 @@
 /*
- * Derives table entries from the store's tasks, leases, services and nodes.
+ * Derives table entries from the store's tasks, registrations, services and nodes.
  */
 #include <string.h>
 
@@ -219,16 +219,17 @@ static void netmap_task_event(struct netmap *m, const struct task *old, const st
 		netmap_remove(m, SESSION_MESH, old->o.id);
 }
 
-/* Leases, which are standalone containers with a name but no service */
+/* Registrations, which are standalone containers with a name but no service */
 
-static void netmap_lease_event(struct netmap *m, const struct lease *old, const struct lease *cur)
+static void netmap_registration_event(struct netmap *m, const struct registration *old,
+				      const struct registration *cur)
 {
 	const struct node *node = cur ? store_node(m->store, cur->node) : NULL;
 	struct session_peer lent, peer;
 
 	if (!node || !cur->addresses.n) {
 		if (old && old->addresses.n)
-			netmap_remove(m, old->network, lease_key(old));
+			netmap_remove(m, old->network, registration_key(old));
 		return;
 	}
 	lent = (struct session_peer){.node = cur->node,
@@ -240,7 +241,7 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 	table_copy(&session_peer_table, &peer, &lent);
 	addresses_announce(&cur->addresses, cur->request.ipv6_off, &peer.addresses);
 	tunnel_sources_of(node, &peer.sources);
-	peer.task = xstrdup(lease_key(cur));
+	peer.task = xstrdup(registration_key(cur));
 	netmap_put(m, cur->network, &peer);
 }
 
@@ -336,12 +337,12 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 /* Renews the entries of a node and of everything on it. `n` is NULL if it was removed. */
 static void node_entries_renew(struct netmap *m, const char *id, const struct node *n)
 {
-	const struct lease *l;
+	const struct registration *l;
 	struct store_walk w;
 
 	node_entry_renew(m, id, n);
-	for (store_walk_node_leases(&w, m->store, id); (l = store_walk_next(&w));)
-		netmap_lease_event(m, l, l);
+	for (store_walk_node_registrations(&w, m->store, id); (l = store_walk_next(&w));)
+		netmap_registration_event(m, l, l);
 	store_walk_node_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);
 }
@@ -552,8 +553,9 @@ void netmap_event(struct netmap *m, const struct object *old, const struct objec
 
 	if (o->kind == KIND_TASK)
 		netmap_task_event(m, (const struct task *)old, (const struct task *)cur);
-	else if (o->kind == KIND_LEASE)
-		netmap_lease_event(m, (const struct lease *)old, (const struct lease *)cur);
+	else if (o->kind == KIND_REGISTRATION)
+		netmap_registration_event(m, (const struct registration *)old,
+					  (const struct registration *)cur);
 	else if (o->kind == KIND_NODE)
 		netmap_node_event(m, o->id, (const struct node *)old, (const struct node *)cur);
 	else if (o->kind == KIND_SERVICE)

@@ -125,7 +125,7 @@ static void standby_check(const struct slot_survey *x)
 	why = why ? why : s->error;
 	if (!why && s->node && !node_id_is_ready(x->store, s->node))
 		why = "the standby's node is not ready";
-	LIST_EACH (left, &v->d.leftovers)
+	LIST_EACH (left, &v->d.cleanups)
 		if (!s->taken && left->taken) {
 			slot_report(
 				x, PROBLEM_STANDBY_MISSING, false, "has no current standby copy",
@@ -190,10 +190,10 @@ static void slot_check(void *arg, const struct slot_view *v)
 	}
 	if (v->wanted && strmap_get(&x->svc->spec.labels, STANDBY_LABEL) && !slot_data_holds(&v->d))
 		standby_check(x);
-	LIST_EACH (left, &v->d.leftovers)
+	LIST_EACH (left, &v->d.cleanups)
 		if (left->error) {
 			slot_report(x, PROBLEM_CLEANUP_FAILING, false,
-				    left->kind == LEFTOVER_EXPIRED
+				    left->kind == CLEANUP_EXPIRED
 					    ? "has expired volumes that cannot be deleted"
 					    : "has an old copy that cannot be set aside",
 				    xasprintf("Node %s reports: %s.", slot_view_node(v, left->node),

@@ -170,7 +170,7 @@ enum task_overlap service_task_overlap(const struct service *svc, const struct t
 	if (!svc || !mounts_storing_data(&svc->spec.task))
 		return TASK_OVERLAP_UNKNOWN; /* a task of an earlier template may still have some */
 	return spec_asks_for_overlap(&svc->spec) ||
-			       (t->move && !service_overlap_is_unsafe(&svc->spec))
+			       (t->relocation && !service_overlap_is_unsafe(&svc->spec))
 		       ? TASK_OVERLAP_ALLOWED
 		       : TASK_OVERLAP_FORBIDDEN;
 }

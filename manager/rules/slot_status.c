@@ -30,7 +30,7 @@ static void view_visit(const struct store *s, struct slot_view v, slot_visitor *
 	hostname_add(s, &v, op ? op->from : NULL);
 	hostname_add(s, &v, op ? op->to : NULL);
 	hostname_add(s, &v, v.d.standby ? v.d.standby->node : NULL);
-	LIST_EACH (left, &v.d.leftovers)
+	LIST_EACH (left, &v.d.cleanups)
 		hostname_add(s, &v, left->node);
 	LIST_EACH (volume, &v.d.volumes)
 		strs_add(&v.volumes, volume->key);

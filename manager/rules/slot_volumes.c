@@ -196,7 +196,7 @@ bool node_retires_volumes(const struct store *s, const char *node, const struct 
 	bool ret = false;
 
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); !ret && (d = store_walk_next(&w));)
-		LIST_EACH (left, &d->leftovers) {
+		LIST_EACH (left, &d->cleanups) {
 			struct bytes theirs;
 
 			if (!str_same(left->node, node))
@@ -213,8 +213,8 @@ bool node_retires_slot(const struct store *s, const char *node, const struct slo
 	struct bytes names = volumes_digest(&d->volumes);
 	bool ret = node_retires_volumes(s, node, &names);
 
-	LIST_EACH (left, &d->leftovers)
-		ret |= left->kind != LEFTOVER_STANDBY && str_same(left->node, node);
+	LIST_EACH (left, &d->cleanups)
+		ret |= left->kind != CLEANUP_STANDBY && str_same(left->node, node);
 	free(names.p);
 	return ret;
 }

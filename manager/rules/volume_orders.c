@@ -272,11 +272,11 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	repository_add(x);
 }
 
-static void leftover_order(const struct deriving *x, const struct slot_leftover *left)
+static void cleanup_order(const struct deriving *x, const struct slot_cleanup *left)
 {
-	enum volume_action action = left->kind == LEFTOVER_STANDBY   ? ORDER_DISCARD
-				    : left->kind == LEFTOVER_EXPIRED ? ORDER_EXPIRE
-								     : ORDER_RETIRE;
+	enum volume_action action = left->kind == CLEANUP_STANDBY   ? ORDER_DISCARD
+				    : left->kind == CLEANUP_EXPIRED ? ORDER_EXPIRE
+								    : ORDER_RETIRE;
 	struct volume_order *o = order_add(x, left->node, action, left->id, left->copy);
 
 	if (left->copy && str_same(left->node, x->node))
@@ -284,7 +284,7 @@ static void leftover_order(const struct deriving *x, const struct slot_leftover 
 	if (!o)
 		return;
 	order_members_set(x, o);
-	o->diverged = left->kind == LEFTOVER_DIVERGED;
+	o->diverged = left->kind == CLEANUP_DIVERGED;
 	strmap_done(&o->volumes);
 	LIST_EACH (volume, &left->volumes)
 		strmap_set(&o->volumes, volume->key, volume->value);
@@ -314,8 +314,8 @@ void volume_orders_derive(const struct store *s, const char *node, struct volume
 			standby_orders(&x, x.d->standby);
 		if (x.d->backup && x.svc)
 			backup_orders(&x, x.d->backup);
-		LIST_EACH (left, &x.d->leftovers)
-			leftover_order(&x, left);
+		LIST_EACH (left, &x.d->cleanups)
+			cleanup_order(&x, left);
 	}
 }
 
@@ -328,6 +328,6 @@ void slot_data_nodes(const struct slot_data *d, void (*fn)(void *arg, const char
 	for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
 		if (nodes[i])
 			fn(arg, nodes[i]);
-	LIST_EACH (left, &d->leftovers)
+	LIST_EACH (left, &d->cleanups)
 		fn(arg, left->node);
 }

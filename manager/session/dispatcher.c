@@ -114,7 +114,7 @@ void session_welcome(struct session *s, enum session_frame type)
 					    (uint32_t)liveness_beat_ms(s->dispatcher->liveness),
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
-	w.leases = w.withdraws = w.reports_failures = true;
+	w.registrations = w.withdraws = w.reports_failures = true;
 	w.version = store_version(store);
 	managers_list(store, &w.managers.v, &w.managers.n);
 	if (c) {
@@ -185,7 +185,7 @@ static unsigned session_pace_ms(const struct session *s)
 
 uint64_t session_due_ms(const struct session *s)
 {
-	if ((s->due & (DUE_COMPLETE | DUE_LEASES | DUE_WELCOME | DUE_VOLUMES)) ||
+	if ((s->due & (DUE_COMPLETE | DUE_REGISTRATIONS | DUE_WELCOME | DUE_VOLUMES)) ||
 	    s->assign == ASSIGN_DUE || !s->last_tables_ms || session_proxy_is_sending(s))
 		return 0;
 	return s->last_tables_ms + session_pace_ms(s);
@@ -258,7 +258,7 @@ static void session_detach(struct session *s)
 	session_seen_drop(s);
 	session_confirm_clear(s);
 	session_cert_clear(s);
-	manager_cancel(TAKE_PTR(s->leases.call));
+	manager_cancel(TAKE_PTR(s->registrations.call));
 	manager_cancel(TAKE_PTR(s->leave_call));
 	session_state_set(s, SESSION_STATE_DETACHED);
 	s->dispatcher = NULL;
@@ -435,8 +435,8 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 	case SESSION_CERT_REQUEST:
 		cert_read_request(s, f);
 		break;
-	case SESSION_LEASES:
-		session_leases_read(s, f);
+	case SESSION_REGISTRATIONS:
+		session_registrations_read(s, f);
 		break;
 	case SESSION_VOLUMES:
 		session_volumes_read(s, f);
@@ -598,8 +598,8 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 					(const struct service *)cur);
 	if (kind == KIND_TASK)
 		session_task_changed(d, (const struct task *)old, (const struct task *)cur);
-	else if (kind == KIND_LEASE)
-		session_lease_changed(d, (const struct lease *)(old ? old : cur));
+	else if (kind == KIND_REGISTRATION)
+		session_registration_changed(d, (const struct registration *)(old ? old : cur));
 	else if (kind == KIND_NODE)
 		dispatcher_node_event(d, (const struct node *)old, (const struct node *)cur);
 	else if (kind == KIND_SERVICE)

@@ -297,19 +297,19 @@ static void assign_task(struct assign *a, const struct task *t)
 	table_free(&netpolicy_table, copy.policy);
 }
 
-/* Adds the networks of the node's leases to the message if the leases are due. */
-static void assign_leases(struct assign *a)
+/* Adds the networks of the node's registrations to the message if the registrations are due. */
+static void assign_registrations(struct assign *a)
 {
 	struct session *s = a->session;
-	const struct lease *l;
+	const struct registration *l;
 	struct store_walk w;
 
-	if (!a->message.complete && !(s->due & DUE_LEASES))
+	if (!a->message.complete && !(s->due & DUE_REGISTRATIONS))
 		return;
-	if (s->leases.requested)
-		s->due |= DUE_LEASES;
-	for (store_walk_node_leases(&w, a->store, s->node); (l = store_walk_next(&w));) {
-		s->due |= DUE_LEASES;
+	if (s->registrations.requested)
+		s->due |= DUE_REGISTRATIONS;
+	for (store_walk_node_registrations(&w, a->store, s->node); (l = store_walk_next(&w));) {
+		s->due |= DUE_REGISTRATIONS;
 		if (l->addresses.n)
 			assign_network(a, l->network);
 	}
@@ -327,17 +327,18 @@ static unsigned net_mark(struct session *s, const char *id)
 	return 1;
 }
 
-/* Withdraws the networks in which the node no longer has a live task or a lease. */
+/* Withdraws the networks in which the node no longer has a live task or a registration. */
 static void networks_prune(struct assign *a)
 {
 	struct session *s = a->session;
 	unsigned unmarked = HASH_COUNT(s->nets) - net_mark(s, SESSION_MESH);
 	struct session_net *n, *next;
-	const struct lease *l;
+	const struct registration *l;
 	const struct task *t;
 	struct store_walk w;
 
-	for (store_walk_node_leases(&w, a->store, s->node); unmarked && (l = store_walk_next(&w));)
+	for (store_walk_node_registrations(&w, a->store, s->node);
+	     unmarked && (l = store_walk_next(&w));)
 		if (l->addresses.n)
 			unmarked -= net_mark(s, l->network);
 	for (store_walk_node_tasks(&w, a->store, s->node); unmarked && (t = store_walk_next(&w));)
@@ -399,8 +400,8 @@ static void assignments_send(struct session *s)
 		complete_fill(&a);
 	else
 		incremental_fill(&a);
-	assign_leases(&a);
-	if (s->due & (DUE_COMPLETE | DUE_LEASES | DUE_PRUNE))
+	assign_registrations(&a);
+	if (s->due & (DUE_COMPLETE | DUE_REGISTRATIONS | DUE_PRUNE))
 		networks_prune(&a);
 	assign_send(&a, false);
 	s->version = a.message.results_in;
@@ -479,14 +480,14 @@ void session_flush(struct session *s)
 	session_keys_send(s);
 	if (s->due & DUE_COMPLETE)
 		s->due |= DUE_MEASURE;
-	if ((s->due & (DUE_COMPLETE | DUE_LEASES)) || s->dirty)
+	if ((s->due & (DUE_COMPLETE | DUE_REGISTRATIONS)) || s->dirty)
 		assignments_send(s);
 	if (s->due & DUE_MEASURE)
 		session_measure_send(s);
 	secrets_send(s);
 	session_volumes_send(s);
 	tables_send(s);
-	session_leases_send(s);
+	session_registrations_send(s);
 	session_proxy_send(s);
 	digests_send(s);
 }

@@ -35,8 +35,8 @@ struct session_net {
 	UT_hash_handle hh;
 };
 
-/* Private to dispatcher_lease.c, except that assignments use `requested`. */
-struct session_leases {
+/* Private to dispatcher_registration.c, except that assignments use `requested`. */
+struct session_registrations {
 	bool too_early;
 	uint64_t requested, completed; /* sequence numbers of its requests */
 	struct manager_call *call;
@@ -138,7 +138,7 @@ enum session_due {
 	DUE_PRUNE = 1 << 3,     /* the networks that its tasks have stopped using */
 	DUE_MEASURE = 1 << 4,   /* the set of tasks to measure */
 	DUE_KEYS = 1 << 5,      /* all encryption keys */
-	DUE_LEASES = 1 << 6,
+	DUE_REGISTRATIONS = 1 << 6,
 	DUE_DIGESTS = 1 << 7, /* the digests of its tables */
 	DUE_PROXY = 1 << 8,   /* the complete state of the HTTP proxy */
 	DUE_VOLUMES = 1 << 9, /* its volume orders */
@@ -181,7 +181,7 @@ struct session {
 	bool cert_refused;        /* the previous request failed, and that was logged */
 	struct session_confirm confirm;
 	struct session_trust trust;
-	struct session_leases leases;
+	struct session_registrations registrations;
 	struct session_volumes volumes;
 	struct session_traces traces;
 	struct session_tunnels tunnels;
@@ -266,11 +266,11 @@ void dispatcher_trust_event(struct dispatcher *d, const struct cluster *old,
 /* Handles an agent's confirmation that it has applied a table (dispatcher_applied.c). */
 void session_applied(struct session *s, const struct frame_view *f);
 void dispatcher_draining_init(struct dispatcher *d);
-/* Leases of standalone containers in overlay networks (dispatcher_lease.c). */
-void session_leases_read(struct session *s, const struct frame_view *f);
-void session_lease_changed(struct dispatcher *d, const struct lease *l);
-/* Sends the leases if they are due and the agent has been sent their networks' tables. */
-void session_leases_send(struct session *s);
+/* Registrations of standalone containers in overlay networks (dispatcher_registration.c). */
+void session_registrations_read(struct session *s, const struct frame_view *f);
+void session_registration_changed(struct dispatcher *d, const struct registration *l);
+/* Sends the registrations if they are due and the agent has been sent their networks' tables. */
+void session_registrations_send(struct session *s);
 /* Relay a trace message from an agent or from another manager (dispatcher_trace.c). */
 void session_trace_read(struct session *s, const struct frame_view *f);
 void dispatcher_trace_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);

@@ -69,7 +69,7 @@ static int match_name(const struct object *o, const void *key)
 	return by_kind ? by_kind : strcmp(object_name(o), k->name);
 }
 
-/* Template IDs are "SERVICE.VERSION" and lease IDs "NODE.KEY", so the owner is a prefix. */
+/* Template IDs are "SERVICE.VERSION" and registration IDs "NODE.KEY", so the owner is a prefix. */
 static int match_owner_prefix(const struct object *o, const void *key)
 {
 	const char *owner = ((const struct store_key *)key)->id;
@@ -238,9 +238,9 @@ void store_walk_service_templates(struct store_walk *w, const struct store *s, c
 	store_walk_owned(w, s, KIND_TEMPLATE, service);
 }
 
-void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node)
+void store_walk_node_registrations(struct store_walk *w, const struct store *s, const char *node)
 {
-	store_walk_owned(w, s, KIND_LEASE, node);
+	store_walk_owned(w, s, KIND_REGISTRATION, node);
 }
 
 const void *store_walk_next(struct store_walk *w)

@@ -11,7 +11,7 @@
 #include "manager/store/changes.h"
 #include "manager/store/tree.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/lease.h"
+#include "model/swarm/registration.h"
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
 #include "model/swarm/task.h"
@@ -69,7 +69,7 @@ void store_walk_service_tasks(struct store_walk *w, const struct store *s, const
 void store_walk_template_tasks(struct store_walk *w, const struct store *s, const char *service,
 			       uint64_t template_version);
 void store_walk_node_tasks(struct store_walk *w, const struct store *s, const char *node);
-void store_walk_node_leases(struct store_walk *w, const struct store *s, const char *node);
+void store_walk_node_registrations(struct store_walk *w, const struct store *s, const char *node);
 void store_walk_service_templates(struct store_walk *w, const struct store *s, const char *service);
 /* Returns the next object, or NULL at the end. */
 const void *store_walk_next(struct store_walk *w);

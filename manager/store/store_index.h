@@ -21,8 +21,8 @@ enum store_index {
 	INDEX_NAME,         /* for a node, its hostname */
 	INDEX_LABEL,        /* the labels in an object's spec */
 	INDEX_ENGINE_LABEL, /* nodes */
-	INDEX_FOLDED_NAME,  /* ignoring case: leases, and services whose name has upper case */
-	INDEX_NETWORK,      /* services and leases, by a network's ID */
+	INDEX_FOLDED_NAME,  /* ignoring case: registrations, and services with capitals */
+	INDEX_NETWORK,      /* services and registrations, by a network's ID */
 	INDEX_FILE,         /* services, templates and versions, by a secret's or config's ID */
 	INDEX_PORT,         /* services */
 	INDEX_SUBNET,       /* networks */

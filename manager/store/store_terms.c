@@ -338,10 +338,10 @@ void store_terms_of(const struct object *o, struct store_terms *ret)
 	case KIND_CONFIG:
 		label_terms(o->kind, INDEX_LABEL, &((const struct secret *)o)->spec.labels, ret);
 		break;
-	case KIND_LEASE:
-		text_terms(o->kind, INDEX_NETWORK, ((const struct lease *)o)->network, ret);
-		text_terms(o->kind, INDEX_FOLDED_NAME, ((const struct lease *)o)->request.name,
-			   ret);
+	case KIND_REGISTRATION:
+		text_terms(o->kind, INDEX_NETWORK, ((const struct registration *)o)->network, ret);
+		text_terms(o->kind, INDEX_FOLDED_NAME,
+			   ((const struct registration *)o)->request.name, ret);
 		break;
 	default:
 		break;

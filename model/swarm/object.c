@@ -12,7 +12,7 @@
 #include "model/swarm/certificate.h"
 #include "model/swarm/clock_checkpoint.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/lease.h"
+#include "model/swarm/registration.h"
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
 #include "model/swarm/proxy.h"
@@ -52,7 +52,7 @@ static const struct kind {
 	[KIND_SECRET] = {"secret", &secret_table},
 	[KIND_CONFIG] = {"config", &config_table},
 	[KIND_REMOVED_NODE] = {"removed node", &removed_node_table},
-	[KIND_LEASE] = {"lease", &lease_table},
+	[KIND_REGISTRATION] = {"lease", &registration_table}, /* the released name */
 	[KIND_TOKEN] = {"token", &access_token_table},
 	[KIND_API_CA] = {"API certificate authority", &api_ca_table},
 	[KIND_AUDIT] = {"audit record", &audit_record_table},

@@ -15,7 +15,7 @@ const char *const writer_lease_state_names[] = {"none", "requested", "held"};
 const char *const lease_shutdown_names[] = {"none", "standby", "holder", "returned"};
 const char *const last_copy_state_names[] = {"none",     "stopping", "copying",
 					     "complete", "final",    "unavailable"};
-const char *const leftover_kind_names[] = {"stale", "diverged", "standby", "expired"};
+const char *const cleanup_kind_names[] = {"stale", "diverged", "standby", "expired"};
 
 #define T struct volume_progress
 static const struct field volume_progress_fields[] = {
@@ -109,15 +109,15 @@ static const struct field slot_backup_fields[] = {
 #undef T
 TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));
 
-#define T struct slot_leftover
-static const struct field slot_leftover_fields[] = {
-	FIELD_STR(T, 1, id, NULL, 0),       FIELD_ENUM(T, 2, kind, "Kind", 0, leftover_kind_names),
+#define T struct slot_cleanup
+static const struct field slot_cleanup_fields[] = {
+	FIELD_STR(T, 1, id, NULL, 0),       FIELD_ENUM(T, 2, kind, "Kind", 0, cleanup_kind_names),
 	FIELD_STR(T, 3, node, "NodeID", 0), FIELD_STRMAP(T, 4, volumes, NULL, 0),
 	FIELD_STR(T, 5, copy, NULL, 0),     FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
 	FIELD_I64(T, 7, failed, NULL, 0),   FIELD_TIME(T, 8, taken, "TakenAt", FIELD_OMIT),
 };
 #undef T
-TABLE_DEFINE(slot_leftover, slot_leftover_fields, TABLE_REST(slot_leftover));
+TABLE_DEFINE(slot_cleanup, slot_cleanup_fields, TABLE_REST(slot_cleanup));
 
 #define T struct slot_member
 static const struct field slot_member_fields[] = {
@@ -142,7 +142,8 @@ static const struct field slot_data_fields[] = {
 	FIELD_PTR(T, 18, operation, "Operation", FIELD_OMIT, slot_operation),
 	FIELD_PTR(T, 19, standby, "Standby", FIELD_OMIT, slot_standby),
 	FIELD_PTR(T, 20, backup, "Backup", FIELD_OMIT, slot_backup),
-	FIELD_LIST(T, 21, leftovers, "Leftovers", FIELD_OMIT, slot_leftover),
+	/* The API keeps the released name, here and in slot_view.c. */
+	FIELD_LIST(T, 21, cleanups, "Leftovers", FIELD_OMIT, slot_cleanup),
 	FIELD_STRS(T, 22, spared, NULL, 0),
 	FIELD_STRS(T, 30, borrowed, NULL, 0),
 	FIELD_LIST(T, 31, members, "SharedWith", FIELD_OMIT, slot_member),
@@ -214,11 +215,11 @@ void slot_backup_end(struct slot_backup *b, const char *error, int64_t now_ns)
 	str_set(&b->error, error);
 }
 
-void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left)
+void slot_cleanup_remove(struct slot_data *d, struct slot_cleanup *left)
 {
-	size_t after = --d->leftovers.n - (size_t)(left - d->leftovers.v);
+	size_t after = --d->cleanups.n - (size_t)(left - d->cleanups.v);
 
-	table_done(&slot_leftover_table, left);
+	table_done(&slot_cleanup_table, left);
 	memmove(left, left + 1, after * sizeof *left);
 }
 

@@ -101,7 +101,7 @@ struct slot_standby {
 	char *node; /* NULL while no node qualifies */
 	char *copy;
 	int64_t taken; /* when the node's complete copy was current; 0 if it has none */
-	int64_t stamp; /* identifies that generation; see struct volume_result */
+	int64_t stamp; /* identifies that version; see struct volume_result */
 	struct volume_progress progress; /* of the first copy */
 	char *error;                     /* why the latest update failed, or no node qualifies */
 	char *obstacle;                  /* why the node could not run the task */
@@ -135,18 +135,18 @@ struct slot_backup {
 };
 extern const struct table slot_backup_table;
 
-enum leftover_kind {
-	LEFTOVER_STALE,    /* volumes whose data the slot has */
-	LEFTOVER_DIVERGED, /* volumes that may have writes which the slot lacks */
-	LEFTOVER_STANDBY,  /* a standby copy that is no longer needed */
-	LEFTOVER_EXPIRED,  /* the marked volumes of a stack that has expired */
+enum cleanup_kind {
+	CLEANUP_STALE,    /* volumes whose data the slot has */
+	CLEANUP_DIVERGED, /* volumes that may have writes which the slot lacks */
+	CLEANUP_STANDBY,  /* a standby copy that is no longer needed */
+	CLEANUP_EXPIRED,  /* the marked volumes of a stack that has expired */
 };
-extern const char *const leftover_kind_names[LEFTOVER_EXPIRED + 1];
+extern const char *const cleanup_kind_names[CLEANUP_EXPIRED + 1];
 
-/* Something that a former node has yet to rename or delete. */
-struct slot_leftover {
+/* A cleanup: volumes or a copy that a former node has yet to rename or delete. */
+struct slot_cleanup {
 	char *id; /* NULL until a retry, and while a standby copy may be the only one */
-	enum leftover_kind kind;
+	enum cleanup_kind kind;
 	char *node;
 	struct strmap volumes;
 	char *copy; /* the standby copy, or the copy whose installation was given up */
@@ -155,7 +155,7 @@ struct slot_leftover {
 	int64_t taken;  /* of a standby copy that is complete and may be used again, or 0 */
 	struct table_rest *rest;
 };
-extern const struct table slot_leftover_table;
+extern const struct table slot_cleanup_table;
 
 /* Another slot of a slot's group (manager/rules/slot_group.h). */
 struct slot_member {
@@ -169,7 +169,7 @@ struct slot_member {
 extern const struct table slot_member_table;
 
 /*
- * KIND_SLOT_DATA. Its ID is "SERVICE-ID.SLOT". It outlives its service while it has leftovers. One
+ * KIND_SLOT_DATA. Its ID is "SERVICE-ID.SLOT". It outlives its service while it has cleanups. One
  * for an expired stack has only those: its slot is 0, and its service is the stack's volume mark.
  */
 struct slot_data {
@@ -187,7 +187,7 @@ struct slot_data {
 	struct slot_operation *operation; /* the latest one, or NULL */
 	struct slot_standby *standby;     /* NULL without the label */
 	struct slot_backup *backup;       /* NULL without the label or a run */
-	LIST_OF(struct slot_leftover) leftovers;
+	LIST_OF(struct slot_cleanup) cleanups;
 	struct strs spared; /* of an expired stack: the volumes that stay despite their mark */
 	struct table_rest *rest;
 };
@@ -229,7 +229,7 @@ void standby_last_copy_set(struct slot_standby *s, enum last_copy_state state);
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns);
 /* Ends the run. `error` is NULL if it has succeeded. */
 void slot_backup_end(struct slot_backup *b, const char *error, int64_t now_ns);
-void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left);
+void slot_cleanup_remove(struct slot_data *d, struct slot_cleanup *left);
 
 /* Returns whether the operation may already have replaced the volumes that the slot uses. */
 bool operation_is_irrevocable(const struct slot_operation *op);

@@ -110,7 +110,7 @@ static const struct field task_fields[] = {
 	FIELD_BOOL(T, 19, evicted, NULL, 0),
 	FIELD_PTR(T, 25, update, NULL, 0, update_mark),
 	FIELD_BOOL(T, 20, global, NULL, 0),
-	FIELD_PTR(T, 27, move, NULL, 0, move_mark),
+	FIELD_PTR(T, 27, relocation, NULL, 0, relocation_mark),
 	FIELD_PTR(T, 21, iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_LIST(T, 22, generic, "AssignedGenericResources", FIELD_OMIT, generic_resource),
 	FIELD_I64(T, 28, ended, NULL, 0),

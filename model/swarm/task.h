@@ -172,10 +172,10 @@ struct task {
 	int64_t ended;
 	/* Earlier failures of this template in this slot, which MaxAttempts limits. */
 	uint64_t restarts;
-	struct move_mark *move;          /* NULL unless it is or was part of a move */
-	struct update_mark *update;      /* NULL unless an update created it */
-	struct job_iteration *iteration; /* jobs only */
-	struct generics generic;         /* the generic resources assigned to it */
+	struct relocation_mark *relocation; /* NULL unless it is or was part of a relocation */
+	struct update_mark *update;         /* NULL unless an update created it */
+	struct job_iteration *iteration;    /* jobs only */
+	struct generics generic;            /* the generic resources assigned to it */
 	struct driver *log_driver; /* the swarm's default, if its template has no log driver */
 	struct netpolicy *policy;  /* its service's; set only in assignments */
 	struct task_quota *quota;  /* NULL if it has none of that */
@@ -273,7 +273,7 @@ static inline const char *task_replaces(const struct task *t)
 		return NULL;
 	if (t->update && t->update->of)
 		return t->update->of;
-	return t->move && !t->move->up ? t->move->of : NULL;
+	return t->relocation && !t->relocation->up ? t->relocation->of : NULL;
 }
 
 /* Returns when the task was created or, if that is later, last had a reason not to start yet. */

@@ -18,11 +18,11 @@ static const struct field rebalance_status_fields[] = {
 #undef T
 TABLE_DEFINE(rebalance_status, rebalance_status_fields, TABLE_REST(rebalance_status));
 
-#define T struct move_mark
-static const struct field move_mark_fields[] = {
+#define T struct relocation_mark
+static const struct field relocation_mark_fields[] = {
 	FIELD_U64(T, 1, run, NULL, 0),   FIELD_STR(T, 2, of, NULL, 0),
 	FIELD_TIME(T, 3, up, NULL, 0),   FIELD_TIME(T, 4, failed, NULL, 0),
 	FIELD_U64(T, 5, tries, NULL, 0),
 };
 #undef T
-TABLE_DEFINE(move_mark, move_mark_fields, TABLE_REST(move_mark));
+TABLE_DEFINE(relocation_mark, relocation_mark_fields, TABLE_REST(relocation_mark));

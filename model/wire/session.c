@@ -45,7 +45,7 @@ static const struct field session_welcome_fields[] = {
 	FIELD_OBJ(T, 4, spec, NULL, 0, node_spec),
 	FIELD_U64(T, 25, raft_id, NULL, 0),
 	FIELD_OBJ(T, 40, generation, NULL, 0, generation),
-	FIELD_BOOL(T, 45, leases, NULL, 0),
+	FIELD_BOOL(T, 45, registrations, NULL, 0),
 	FIELD_BOOL(T, 46, withdraws, NULL, 0),
 	FIELD_U64(T, 47, version, NULL, 0),
 	FIELD_BYTES(T, 48, trust, NULL, 0),

@@ -21,8 +21,8 @@
  *   MEASURED             ->                periodically
  *                        <-  USAGE         periodically
  *   USAGE                ->                the usage of the node and its tasks
- *   LEASES               ->                overlay endpoints for standalone containers
- *                        <-  LEASES        whenever they change
+ *   REGISTRATIONS        ->                overlay endpoints for standalone containers
+ *                        <-  REGISTRATIONS whenever they change
  *                        <-  VOLUMES       orders to move, back up or replicate volumes
  *   VOLUMES              ->                their results
  *   CERT_REQUEST         ->                for renewal, or after a change of role or root
@@ -39,7 +39,7 @@
 #include "model/value/route_target.h"
 #include "model/wire/data.h"
 #include "model/value/generation.h"
-#include "model/swarm/lease.h"
+#include "model/swarm/registration.h"
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
 #include "model/wire/share.h"
@@ -74,8 +74,11 @@ enum session_frame {
 	SESSION_SECRET = 10,   /* a session_secret */
 	SESSION_MEASURE = 11,  /* a session_measure, to the agent */
 	SESSION_MEASURED = 12, /* a session_measured, from the agent */
-	/* A lease_requests from the agent, or a lease_list to it (model/swarm/lease.h). */
-	SESSION_LEASES = 35,
+	/*
+	 * A registration_requests from the agent, or a registration_list to it
+	 * (model/swarm/registration.h).
+	 */
+	SESSION_REGISTRATIONS = 35,
 	SESSION_KEYS = 16, /* a session_keys, to the agent (model/swarm/encryption.h) */
 	/* A share_report from the agent, or a share_order to it (model/wire/share.h). */
 	SESSION_SHARE = 27,
@@ -137,7 +140,7 @@ struct session_welcome {
 	uint64_t raft_id;
 	struct node_spec spec;        /* its labels, availability and role in the store */
 	struct generation generation; /* an agent that knows a newer one rejects the session */
-	bool leases;                  /* this manager supports SESSION_LEASES */
+	bool registrations;           /* this manager supports SESSION_REGISTRATIONS */
 	bool withdraws;               /* this manager supports SESSION_WITHDRAWN */
 	uint64_t version;             /* the store version that `managers` comes from */
 	/* If set, the trust digest that the node should have (model/swarm/trust.h). */

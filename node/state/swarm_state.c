@@ -177,7 +177,7 @@ static int state_read(const char *dir, const struct swarm_wrap *wrap, struct swa
  * Removes what an interrupted write or leave has left. Without node.json, also removes the files of
  * an interrupted init or join, unless there is a Raft log. The next start retries after a failure.
  */
-static void leftovers_remove(const char *dir, bool no_state)
+static void stale_files_remove(const char *dir, bool no_state)
 {
 	bool all = no_state && access(dir, F_OK) == 0 && !swarm_state_has_log(dir);
 	struct err e = ERR_INIT;
@@ -193,7 +193,7 @@ int swarm_state_load(const char *dir, const struct swarm_wrap *wrap, struct swar
 	int rc = state_read(dir, wrap, ret, e);
 
 	/* A failure to clean up, as on a read-only disk, must not make the state look damaged. */
-	leftovers_remove(dir, rc == -ENOENT);
+	stale_files_remove(dir, rc == -ENOENT);
 	if (rc < 0 || !ret->forming)
 		return rc;
 	swarm_state_done(ret);

@@ -179,7 +179,7 @@ static int prepare(struct creation *k, const char *id, struct err *e)
 	return oci_state_create(k->o, id, &k->state, e);
 }
 
-/* Sets up the new state directory. The saved config lets `delete` find a leftover cgroup. */
+/* Sets up the new state directory. The saved config lets `delete` find a stale cgroup. */
 static int state_init(struct creation *k, struct err *e)
 {
 	int rc = fill_record(k, e);

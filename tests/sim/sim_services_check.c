@@ -30,7 +30,7 @@ static void task_trace(struct sim *s, const struct task *t)
 	sim_trace(s, "task %s (%s.%" PRIu64 ", template %" PRIu64 ") on %s: %s, desired %s%s%s%s",
 		  t->o.id, t->service, t->slot, t->template_version, t->node ? t->node : "no node",
 		  task_state_name(t->status.state), task_state_name(t->desired),
-		  task_is_canary(t) ? ", canary" : "", t->move ? ", move" : "",
+		  task_is_canary(t) ? ", canary" : "", t->relocation ? ", relocation" : "",
 		  t->evicted ? ", evicted" : "");
 }
 
@@ -54,14 +54,14 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 		check_rule(m->services, &new->o, canary_rule_broken(store, old, new));
 	}
 	if (!old) {
-		if (new->move &&new->o.version.index > m->services->highest)
-			check_move(m, new);
+		if (new->relocation &&new->o.version.index > m->services->highest)
+			check_relocation(m, new);
 		if (new->status.state > TASK_ASSIGNED)
 			sim_fail(s, "task %s is created in state %s", new->o.id,
 				 task_state_name(new->status.state));
 		return;
 	}
-	if (new->move &&new->move->up && !(old->move && old->move->up) &&
+	if (new->relocation &&new->relocation->up && !(old->relocation && old->relocation->up) &&
 	    new->status.state < (new->desired == TASK_READY ? TASK_READY : TASK_RUNNING) &&
 	    !drain_is_over(new))
 		sim_fail(s, "task %s has replaced another task but is in state %s", new->o.id,
@@ -275,10 +275,10 @@ static void check_nothing_twice(struct sim *sim, const struct store *s)
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
 				 starts_first(s, t) && !task_is_canary(t) ? t->template_version : 0,
-				 move_is_open(t)     ? " moving"
-				 : task_replaces(t)  ? " held"
-				 : task_is_canary(t) ? " canary"
-						     : "");
+				 relocation_is_open(t) ? " moving"
+				 : task_replaces(t)    ? " held"
+				 : task_is_canary(t)   ? " canary"
+						       : "");
 		if (task_is_over(t))
 			continue;
 		LIST_EACH (a, &t->networks)
@@ -398,7 +398,7 @@ void check_version(struct manager_life *m, uint64_t version)
 	check_crons(v, replica_store(m->replica));
 	check_nothing_twice(v->sim, replica_store(m->replica));
 	check_updates(v, replica_store(m->replica));
-	check_moves(v->sim, replica_store(m->replica));
+	check_relocations(v->sim, replica_store(m->replica));
 }
 
 /* ---- Writes ---- */
@@ -564,7 +564,7 @@ static const char *removal_waits(const struct store *s, const struct service *sv
 		       task_state_name(t->status.state), t->evicted ? ", evicted" : "");
 }
 
-static const char *leftovers(const struct store *s)
+static const char *stale_objects(const struct store *s)
 {
 	const struct template *template;
 	const struct network *net;
@@ -615,7 +615,7 @@ const char *check_converged(struct services *v, const struct store *s)
 	}
 	if (schedule_left(s))
 		return "a job is scheduled";
-	return leftovers(s);
+	return stale_objects(s);
 }
 
 static bool removal_was_asked(const struct services *v, const char *id)

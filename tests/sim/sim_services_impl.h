@@ -140,10 +140,10 @@ bool call_abandon(struct call *call);
 void check_change(struct manager_life *m, const struct object *old, const struct object *new);
 void check_version(struct manager_life *m, uint64_t version);
 uint64_t check_whole(const struct manager_life *m);
-/* Check one new move, and all moves in progress (sim_services_moves.c). */
-void check_move(struct manager_life *m, const struct task *new);
-void check_moves(struct sim *sim, const struct store *s);
-bool move_is_open(const struct task *t);
+/* Check one new relocation, and all relocations in progress (sim_services_relocations.c). */
+void check_relocation(struct manager_life *m, const struct task *new);
+void check_relocations(struct sim *sim, const struct store *s);
+bool relocation_is_open(const struct task *t);
 /* Returns true if a drain stopped waiting because this replacement found no node in time. */
 bool drain_is_over(const struct task *t);
 /* Record a write's request and its response. write_ask() returns the write's number. */

@@ -2,7 +2,7 @@
  * Checks of the containers that really run, and of job completions and rollbacks.
  *
  * Whatever the managers believe, at most one task per slot may run on nodes that were not declared
- * down. With start-first or during a move, one more is allowed.
+ * down. With start-first or during a relocation, one more is allowed.
  */
 #include "model/value/labels.h"
 #include "sim/sim_services_impl.h"
@@ -59,7 +59,8 @@ static bool has_waited(const struct task *t)
 /* Checks a container that is about to start, against the store that its agent sees. */
 void check_runs(struct services *v, const struct store *view, const struct task *t)
 {
-	bool beside = starts_first(store_service(view, t->service)) || (t->move && t->move->run);
+	bool beside = starts_first(store_service(view, t->service)) ||
+		      (t->relocation && t->relocation->run);
 	const struct task *other;
 	struct store_walk w;
 	unsigned others = 0;

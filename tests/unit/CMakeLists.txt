@@ -101,7 +101,7 @@ endforeach()
 # Start the slowest tests first. They mostly wait, so other tests can use the CPUs meanwhile.
 foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net/test_overlay
 		manager/test_raft_faults base/test_http_limits whole/test_measure agent/test_overlays
-		manager/test_raft_disk agent/test_runner agent/test_leases agent/test_tunnel_tester)
+		manager/test_raft_disk agent/test_runner agent/test_registrations agent/test_tunnel_tester)
 	get_filename_component(folder ${test} DIRECTORY)
 	get_filename_component(name ${test} NAME)
 	if(TARGET unit_${folder}_${name})

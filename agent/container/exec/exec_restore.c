@@ -36,7 +36,7 @@ static void exec_restore_run(struct job *j)
 		(void)shim_abort(&r->client, CONNECT_MS, &j->err);
 	if (j->status == 0)
 		j->status = shim_subscribe(&r->client, CONNECT_MS, &j->err);
-	/* Kill a leftover probe. The health check runs a new one. */
+	/* Kill a stale probe. The health check runs a new one. */
 	if (j->status == 0 && r->probe) {
 		(void)shim_kill(&r->client, SIGKILL, true, CONNECT_MS, &j->err);
 		(void)shim_await_exit(r->dir, CONNECT_MS);

@@ -48,7 +48,7 @@ enum scan_mode {
 };
 
 struct scan {
-	const char *dir;              /* DATA-ROOT/volumes, or a generation (copy.h) */
+	const char *dir;              /* DATA-ROOT/volumes, or a version (copy.h) */
 	const struct strmap *volumes; /* their names are the keys */
 	enum scan_mode mode;
 	struct cancel *cancel; /* may be NULL */

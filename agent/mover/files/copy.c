@@ -18,8 +18,8 @@
 #include "model/swarm/grant.h"
 #include "model/value/volume_kept.h"
 
-#define STAMP ".stamp"     /* in a generation */
-#define COPY_STALE "stale" /* a generation whose volumes are being set aside */
+#define STAMP ".stamp"     /* in a version */
+#define COPY_STALE "stale" /* a version whose volumes are being set aside */
 
 int dir_sync(const char *path, struct err *e)
 {
@@ -130,9 +130,9 @@ int volume_set_aside(const char *from_dir, const char *name, const char *volumes
 
 /* ---- Copies ---- */
 
-static int64_t generation_stamp(const char *dir, const char *generation)
+static int64_t version_stamp(const char *dir, const char *version)
 {
-	auto_free char *path = xasprintf("%s/%s/" STAMP, dir, generation);
+	auto_free char *path = xasprintf("%s/%s/" STAMP, dir, version);
 	auto_buf text = BUF_INIT(TIME_TEXT_MAX);
 
 	return file_read_at(AT_FDCWD, path, &text) < 0 ? 0 : strtoll(buf_text(&text), NULL, 10);
@@ -140,7 +140,7 @@ static int64_t generation_stamp(const char *dir, const char *generation)
 
 int64_t copy_stamp(const char *dir)
 {
-	return generation_stamp(dir, COPY_CURRENT);
+	return version_stamp(dir, COPY_CURRENT);
 }
 
 /*
@@ -163,7 +163,7 @@ static int stale_drain(const char *dir, struct strs *created, struct err *e)
 		if (volume_name_check(names.v[i], NULL) < 0)
 			continue;
 		rc = volume_set_aside(stale, names.v[i], volumes_dir, "stale",
-				      generation_stamp(dir, COPY_STALE), &kept, e);
+				      version_stamp(dir, COPY_STALE), &kept, e);
 		if (kept && created)
 			strs_add(created, kept);
 		if (rc < 0)

@@ -1,14 +1,14 @@
 /*
  * The directory of a copy: DATA-ROOT/volumes/.mover/NAME.
  *
- * A *generation* is a directory in it with NAME/volume.json and NAME/_data for each volume, like
- * DATA-ROOT/volumes itself. Its other entries begin with a dot. These functions block.
+ * A *version* of the copy is a subdirectory with NAME/volume.json and NAME/_data for each volume,
+ * like DATA-ROOT/volumes itself. Its other entries begin with a dot. These functions block.
  */
 #pragma once
 
 #include "agent/engine/engine.h"
 
-#define COPY_CURRENT "current"     /* the complete generation, if there is one */
+#define COPY_CURRENT "current"     /* the complete version, if there is one */
 #define COPY_NEXT "next"           /* the one that is being written */
 #define COPY_INSTALLED "installed" /* what is left of COPY_CURRENT; see installation.h */
 #define COPY_SNAPSHOT "snapshot"   /* on the slot's own node; see snapshot.h */

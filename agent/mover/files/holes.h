@@ -6,7 +6,7 @@
 #include "base/cancel.h"
 #include "base/table/table.h"
 
-/* Does so in a generation (copy.h) that nothing else uses, and keeps the files' times. It blocks.
+/* Does so in a version (copy.h) that nothing else uses, and keeps the files' times. It blocks.
  */
 int holes_punch(const char *dir, const struct strmap *volumes, struct cancel *cancel,
 		struct err *e);

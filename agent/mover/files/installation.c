@@ -20,7 +20,7 @@
 #include "base/str.h"
 #include "model/swarm/grant.h"
 
-#define JOURNAL "journal" /* beside the generations, where no other node can write */
+#define JOURNAL "journal" /* beside the versions, where no other node can write */
 
 struct install_journal {
 	char *order;

@@ -24,18 +24,18 @@ static bool error_means_absent(int rc)
 	return rc == -ENOENT || rc == -ENOTDIR || rc == -ELOOP;
 }
 
-int generation_prune(const char *generation, const struct strmap *volumes, struct err *e)
+int version_prune(const char *version, const struct strmap *volumes, struct err *e)
 {
 	auto_dir_names names = {0};
 	auto_close int root = -1;
-	int rc = dir_make(generation, 0700, e);
+	int rc = dir_make(version, 0700, e);
 
 	if (rc < 0)
 		return rc;
-	root = open(generation, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	root = open(version, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	rc = root < 0 ? -errno : dir_names_read(root, LIMIT_SCAN_NAMES, &names);
 	if (rc < 0)
-		return err_code(e, rc, "cannot read %s", generation);
+		return err_code(e, rc, "cannot read %s", version);
 	for (size_t i = 0; rc == 0 && i < names.n; i++) {
 		auto_free char *path = xasprintf("%s/_data", names.v[i]);
 		auto_close int data = open_below(root, path, O_RDONLY | O_DIRECTORY);
@@ -84,7 +84,7 @@ static int volume_mark(struct marker *k, const char *name, bool all, struct err 
 		return rc;
 	strmap_set(&one, name, "");
 	return changes_scan(&none,
-			    &(struct scan){.dir = k->m->generation,
+			    &(struct scan){.dir = k->m->version,
 					   .volumes = &one,
 					   .mode = SCAN_IDLE,
 					   .visit = file_mark,
@@ -94,13 +94,13 @@ static int volume_mark(struct marker *k, const char *name, bool all, struct err 
 
 int marks_set(struct marking *m, const struct buf *paths, struct err *e)
 {
-	auto_close int root = open(m->generation, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	auto_close int root = open(m->version, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct marker k = {.m = m,
 			   .parent = {.root = root, .open = open_below, .flags = O_PATH, .fd = -1},
 			   .times = {{.tv_nsec = UTIME_OMIT},
 				     {.tv_sec = (time_t)(random_u64() % INT32_MAX / 2),
 				      .tv_nsec = (long)(random_u64() % NS_PER_SEC)}}};
-	int rc = root < 0 ? err_sys(e, "cannot open %s", m->generation) : 0;
+	int rc = root < 0 ? err_sys(e, "cannot open %s", m->version) : 0;
 
 	for (size_t i = 0; rc == 0 && i < m->volumes->n; i++)
 		rc = volume_mark(&k, m->volumes->v[i].key, paths->failed, e);

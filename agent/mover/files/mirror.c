@@ -1,5 +1,5 @@
 /*
- * Updating a generation from the volumes. See mirror.h.
+ * Updating a version from the volumes. See mirror.h.
  */
 #include "agent/mover/files/mirror.h"
 
@@ -164,7 +164,7 @@ static int link_mirror(struct mirroring *x, const struct scanned_file *f, struct
 		HASH_ADD(hh, x->links, key, sizeof key, l);
 		return 0;
 	}
-	/* Only this pass writes to the generation, and it has created that path's directories. */
+	/* Only this pass writes to the version, and it has created that path's directories. */
 	if (fstatat(x->root, l->path, &first, AT_SYMLINK_NOFOLLOW) < 0 ||
 	    fstatat(t.dir, t.name, &own, AT_SYMLINK_NOFOLLOW) < 0 || own.st_ino != first.st_ino) {
 		x->level->touched = true;

@@ -1,16 +1,16 @@
 /*
- * Updating a generation (copy.h) from the volumes of the same node. These functions block.
+ * Updating a version (copy.h) from the volumes of the same node. These functions block.
  *
  * A changed file is cloned if the file system has reflinks, and copied otherwise. One that is not
  * settled (changes.h) would be copied again by the next pass, so it is *deferred* unless the
- * volumes are frozen: the pass only removes its old version.
+ * volumes are frozen: the pass only removes its old copy.
  */
 #pragma once
 
 #include "agent/mover/files/changes.h"
 
 struct mirror {
-	const char *from, *to;        /* DATA-ROOT/volumes, and the generation */
+	const char *from, *to;        /* DATA-ROOT/volumes, and the version */
 	const struct strmap *volumes; /* as in an order */
 	struct cancel *cancel;
 	struct scan_state changes; /* what `to` has */
@@ -23,7 +23,7 @@ struct mirror {
 
 /*
  * Makes one pass. `thaw_ms` is when a freeze of the volumes ends, by clock_mono_ms(), or 0 for a
- * live pass. The generation is consistent if a frozen pass succeeds and defers nothing. Returns
+ * live pass. The version is consistent if a frozen pass succeeds and defers nothing. Returns
  * -ENOSPC well before the disk is full.
  */
 int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e);

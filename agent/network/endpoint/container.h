@@ -102,5 +102,5 @@ void network_container_release(struct engine *engine, struct container *c, engin
 void network_container_idle(struct engine *engine, struct container *c);
 /* Removes the DNS names of a container that has exited, but keeps its endpoints for now. */
 void network_container_withdraw_names(struct engine *engine, const struct container *c);
-/* Updates the DNS names and leases of a renamed container. */
+/* Updates the DNS names and registrations of a renamed container. */
 void network_container_renamed(struct engine *engine, struct container *c);

@@ -59,7 +59,7 @@ void sandbox_settle(struct net_sandbox *sandbox, const struct container *c, stru
 
 /* network_prepare.c. `done` is never called from within the functions from here on. */
 
-/* Waits for leases, subnets and the gateway bridge, and then calls sandbox_reserve(). */
+/* Waits for registrations, subnets and the gateway bridge, and then calls sandbox_reserve(). */
 void sandbox_prepare(struct networks *nets, struct container *c, engine_done done, void *arg);
 /* Resumes the starts that were taken from `nets->waiters`. */
 void sandbox_prepare_retry(struct prepare *waiters);

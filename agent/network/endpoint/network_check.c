@@ -9,7 +9,7 @@
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"
-#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_registrations.h"
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/endpoint/network_shared.h"
@@ -266,7 +266,7 @@ static int networks_check(struct networks *nets, struct container *c, struct err
 		net = hostnet_find(nets, str_or_empty(s->network));
 		if (net && strcmp(net->pub.scope, "swarm") == 0 && !c->task &&
 		    !net->pub.spec.attachable)
-			return lease_not_attachable(net->pub.name, e);
+			return registration_not_attachable(net->pub.name, e);
 		if (!net || hostnet_is(net, "overlay")) /* the managers check the rest */
 			continue;
 		if (w->endpoints.n > 1 && (hostnet_is(net, "host") || hostnet_is(net, "null")))
@@ -493,7 +493,7 @@ int network_container_add(struct engine *engine, struct container *c, const char
 
 	if (rc < 0 || settings_form_check(&s, err) < 0)
 		return err->code;
-	if (!net && !leases_possible(nets))
+	if (!net && !registrations_possible(nets))
 		return err_set(err, -ENOENT, "network %.128s not found", ref);
 	if (c->status == CONTAINER_RUNNING && network_index(c, ref, net) < c->networks.endpoints.n)
 		return err_set(err, -EPERM,

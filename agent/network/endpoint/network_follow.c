@@ -10,7 +10,7 @@
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"
-#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_registrations.h"
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
@@ -58,8 +58,8 @@ static void follow_end(void *arg, int status, const struct err *e)
 	struct follow *f = arg;
 
 	follow_note(f, status, e);
-	if (leases_return(f->nets, f->c, false)) {
-		leases_await(f->nets, follow_end, f);
+	if (registrations_return(f->nets, f->c, false)) {
+		registrations_await(f->nets, follow_end, f);
 		return;
 	}
 	f->done(f->arg, f->err.code, f->err.code ? &f->err : NULL);
@@ -195,7 +195,7 @@ void network_container_connect(struct engine *engine, struct container *c, int n
 	f->udp = dns_udp_fd;
 	f->tcp = dns_tcp_fd;
 	f->changed = rc < 0 || f->sandbox->eps.n != had;
-	if (rc < 0) /* the previous daemon had not yet obtained a lease or the gateway bridge */
+	if (rc < 0) /* the previous daemon still lacked a registration or the gateway bridge */
 		sandbox_prepare(f->nets, c, follow_reserved, f);
 	else
 		follow_reserved(f, rc, &err);
@@ -216,7 +216,7 @@ void network_container_renamed(struct engine *engine, struct container *c)
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (c->phase != PHASE_RELEASING)
-		leases_renamed(engine_networks_of(engine), c);
+		registrations_renamed(engine_networks_of(engine), c);
 	if (sandbox && sandbox_is_member(sandbox)) /* older links refer to names */
 		network_members_sync(sandbox->nets, NULL, NULL);
 	for (size_t i = 0; sandbox && i < sandbox->eps.n; i++) {

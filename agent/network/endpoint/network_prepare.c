@@ -8,7 +8,7 @@
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"
-#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_registrations.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
 #include "agent/network/state/flow_cleanup.h"
@@ -134,7 +134,7 @@ static void prepare_start(struct networks *nets, struct container *c, bool write
 	p->c = c;
 	p->done = done;
 	p->arg = arg;
-	if (leases_take(nets, c, prepare_awaited, p))
+	if (registrations_take(nets, c, prepare_awaited, p))
 		prepare_begin(p);
 }
 

@@ -11,7 +11,7 @@
 #include "agent/engine/engine_usage.h"
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
-#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_registrations.h"
 #include "agent/network/endpoint/network_stopped.h"
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
@@ -230,12 +230,12 @@ void network_container_release(struct engine *engine, struct container *c, engin
 			       void *arg)
 {
 	struct networks *nets = engine_networks_of(engine);
-	bool leased = leases_return(nets, c, true);
+	bool registered = registrations_return(nets, c, true);
 
 	engine_action_time(engine, ACTION_NETWORK_RELEASE, &done, &arg);
 	network_container_idle(engine, c);
-	if (leased) /* the user may remove the network or reuse the address next */
-		leases_await(nets, done, arg);
+	if (registered) /* the user may remove the network or reuse the address next */
+		registrations_await(nets, done, arg);
 	else
 		network_reply(nets, done, arg, 0, NULL);
 }
@@ -246,7 +246,7 @@ void network_stopped_release(struct engine *engine, const struct container *c)
 
 	if (sandbox && !sandbox->leaving)
 		sandbox_abandon(sandbox);
-	(void)leases_return(engine_networks_of(engine), c, true);
+	(void)registrations_return(engine_networks_of(engine), c, true);
 }
 
 void network_stopped_clear(struct container *c)
@@ -266,5 +266,5 @@ void network_container_withdraw_names(struct engine *engine, const struct contai
 
 	if (sandbox)
 		sandbox_names_remove(sandbox);
-	leases_withdraw_names(engine_networks_of(engine), c);
+	registrations_withdraw_names(engine_networks_of(engine), c);
 }

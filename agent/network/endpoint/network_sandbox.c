@@ -9,7 +9,7 @@
 #include <utlist.h>
 
 #include "agent/network/endpoint/endpoint.h"
-#include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_registrations.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
 #include "agent/network/overlay/overlay.h"
@@ -138,11 +138,11 @@ static int overlay_take(struct net_ep *ep, int at, const struct endpoint_setting
 	return 0;
 }
 
-/* Assigns a standalone container's addresses and endpoint ID from its lease. */
-static int ep_lease_take(struct net_ep *ep, const struct container *c, struct err *e)
+/* Assigns a standalone container's addresses and endpoint ID from its registration. */
+static int ep_registration_take(struct net_ep *ep, const struct container *c, struct err *e)
 {
-	const struct lease_request *granted =
-		lease_granted(ep->sandbox->nets, c->id, ep->net->pub.id);
+	const struct registration_request *granted =
+		registration_granted(ep->sandbox->nets, c->id, ep->net->pub.id);
 	struct net_ip ip;
 
 	if (!granted)
@@ -174,7 +174,7 @@ static void ep_mac_make_unique(struct net_ep *ep)
 static int ep_address(struct net_ep *ep, const struct container *c,
 		      const struct endpoint_settings *s, struct err *e)
 {
-	int rc = hostnet_is(ep->net, "overlay") && !c->task ? ep_lease_take(ep, c, e) : 0;
+	int rc = hostnet_is(ep->net, "overlay") && !c->task ? ep_registration_take(ep, c, e) : 0;
 	bool ipv6_off = sysctls_disable_ipv6(&c->host.sysctls);
 
 	for (int at = 0; rc == 0 && at < (ipv6_off ? 1 : 2); at++) {
@@ -187,7 +187,7 @@ static int ep_address(struct net_ep *ep, const struct container *c,
 			rc = overlay_take(ep, at, s, e);
 	}
 	if (ipv6_off)
-		ep->ip[1] = (struct net_prefix){0}; /* a lease has both families */
+		ep->ip[1] = (struct net_prefix){0}; /* a registration has both families */
 	if (rc == 0 && ipv6_off && !ep->ip[0].ip.family)
 		return err_set(e, -EINVAL,
 			       "network %s has only IPv6, which the sysctl " SYSCTL_IPV6_OFF

@@ -8,5 +8,5 @@
 
 /* Clears the addresses and ports of the container's last run. The networks need not be open. */
 void network_stopped_clear(struct container *c);
-/* Releases the endpoints and leases that the container still has. */
+/* Releases the endpoints and registrations that the container still has. */
 void network_stopped_release(struct engine *engine, const struct container *c);

@@ -312,8 +312,9 @@ struct networks {
 	struct prepare *waiters;  /* containers waiting for one of those */
 	struct flow_cleanup flow_cleanup;
 	struct network_waiter *gateway_waiters;
-	struct leases *leases; /* with its timer, private to endpoint/network_leases.c */
-	uv_timer_t lease_timer;
+	/* These two are private to endpoint/network_registrations.c. */
+	struct registrations *registrations;
+	uv_timer_t registration_timer;
 	struct encryption *encryption;
 	struct tunnel_tester *tunnel_tester;
 	struct tracing tracing;

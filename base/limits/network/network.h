@@ -26,15 +26,17 @@
 #define LIMIT_LINK_LOCAL 16             /* link-local addresses of one endpoint */
 #define LIMIT_LINK_OPENINGS 8192        /* ports opened by all links on a host with icc=false */
 #define LIMIT_LINK_PORTS 32             /* ports of a linked container listed in the environment */
-#define LIMIT_NODE_LEASES 512           /* overlay endpoints of a node's standalone containers */
-#define LIMIT_LEASE_ALIASES 1024        /* bytes of the aliases of one such endpoint */
-#define LIMIT_LEASE_REQUEST 2048        /* bytes of the lease request for one such endpoint */
-#define LIMIT_LEASE_TAKE_MS 15000       /* wait for the managers to grant a lease */
-#define LIMIT_LEASE_RETURN_MS 2000      /* wait for the managers to release a lease */
-#define LIMIT_NETWORKS 4096             /* networks of one host */
-#define LIMIT_PORT_USER_STEPS 200000    /* sockets and descriptors scanned to find a port's owner */
-#define LIMIT_LAN_SUBNETS 64            /* subnets of one macvlan or ipvlan network */
-#define LIMIT_BRIDGE_TRUSTED 8          /* trusted host interfaces of one bridge */
+
+#define LIMIT_NODE_REGISTRATIONS 512      /* of a node's standalone containers in overlays */
+#define LIMIT_REGISTRATION_ALIASES 1024   /* bytes of the aliases of one */
+#define LIMIT_REGISTRATION_REQUEST 2048   /* bytes of the request for one */
+#define LIMIT_REGISTRATION_TAKE_MS 15000  /* wait for the managers to grant one */
+#define LIMIT_REGISTRATION_RETURN_MS 2000 /* wait for the managers to release one */
+
+#define LIMIT_NETWORKS 4096          /* networks of one host */
+#define LIMIT_PORT_USER_STEPS 200000 /* sockets and descriptors scanned to find a port's owner */
+#define LIMIT_LAN_SUBNETS 64         /* subnets of one macvlan or ipvlan network */
+#define LIMIT_BRIDGE_TRUSTED 8       /* trusted host interfaces of one bridge */
 #define LIMIT_PORT_TRIES 16 /* free IPv4 ports tried to find one that is also free on IPv6 */
 #define LIMIT_RELAY6TO4_CLIENTS 4096  /* IPv6 clients relayed per host, for TCP and UDP each */
 #define LIMIT_RELAY6TO4_IDLE_MS 90000 /* idle timeout of a relayed UDP client */

@@ -22,9 +22,9 @@
 #define LIMIT_ZONE_BYTES (256u << 10) /* bytes of a time zone file */
 #define LIMIT_UPDATE_ATTEMPTS 5       /* failures of a new version before a slot keeps an old one */
 #define LIMIT_UPDATE_RESUME_MS 10000  /* least time that tasks stay up before a pause ends */
-#define LIMIT_MOVE_FAILURES 3         /* failed replacements before a move is abandoned */
-#define LIMIT_MOVE_WAIT_MS 300000     /* default wait for a replacement to be running */
-#define LIMIT_DRAIN_WAIT_MS 30000     /* wait for a replacement to be scheduled during a drain */
+#define LIMIT_RELOCATION_FAILURES 3   /* failed replacements before a relocation is abandoned */
+#define LIMIT_RELOCATION_WAIT_MS 300000 /* default wait for a replacement to be running */
+#define LIMIT_DRAIN_WAIT_MS 30000       /* wait for a replacement to be scheduled during a drain */
 #define LIMIT_DRAIN_HOLD_MS 10000    /* the same, if the task stops before its replacement starts */
 #define LIMIT_CANARY_REPORT_MS 30000 /* wait after an election before an automatic promotion */
 #define LIMIT_BOOT_WAIT_MS 60000     /* wait for a manager before a node restarts its old tasks */

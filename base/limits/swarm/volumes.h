@@ -6,7 +6,7 @@
 #define LIMIT_DATA_SLOTS 1000u      /* slots of a swarm with a backup, a standby or an operation */
 #define LIMIT_SLOT_VOLUMES 16u      /* volumes of one such slot */
 #define LIMIT_SLOT_VOLUME_NAME 200  /* bytes of their names, which leaves room for a suffix */
-#define LIMIT_SLOT_LEFTOVERS 16u    /* unfinished cleanups of one slot on its former nodes */
+#define LIMIT_SLOT_CLEANUPS 16u     /* unfinished cleanups of one slot on its former nodes */
 #define LIMIT_GROUP_SLOTS 32u       /* slots that share volumes, and are treated as one */
 #define LIMIT_VOLUME_ORDERS 8192u   /* orders of one node, and results in one report */
 #define LIMIT_VOLUME_GREETINGS 256u /* streams from other nodes that have not named an order */

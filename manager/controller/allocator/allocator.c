@@ -1,8 +1,8 @@
 /*
  * The allocator's bookkeeping and step function.
  *
- * Each step allocates networks, then leases and services, then tasks. allocator.h describes the
- * design.
+ * Each step allocates networks, then registrations and services, then tasks. allocator.h describes
+ * the design.
  */
 #include "manager/controller/allocator/allocator.h"
 
@@ -252,7 +252,7 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 
 	alloc_ingress_create_step(c, step);
 	if (set_step(c, step, &c->dirty_networks, alloc_network_step, start, &visits) &&
-	    set_step(c, step, &c->leases, alloc_lease_step, start, &visits) &&
+	    set_step(c, step, &c->registrations, alloc_registration_step, start, &visits) &&
 	    set_step(c, step, &c->dirty_services, alloc_service_step, start, &visits))
 		(void)set_step(c, step, &c->tasks, alloc_task_step, start, &visits);
 	alloc_unmark(c, 0);
@@ -260,7 +260,7 @@ static int64_t allocator_step(struct controller *controller, struct controller_s
 	/* This comes last, so that new tasks have queued behind the ones that waited longer. */
 	alloc_waiting_wake(c, step->store, step->now_ns);
 	if (idset_count(&c->dirty_networks) || idset_count(&c->dirty_services) ||
-	    idset_count(&c->leases) || idset_count(&c->tasks) || c->ingress_due)
+	    idset_count(&c->registrations) || idset_count(&c->tasks) || c->ingress_due)
 		return step->now_ns;
 	return c->freed && (idset_count(&c->waiting) || c->blocked) ? c->retry_ns : CONTROLLER_IDLE;
 }
@@ -300,7 +300,7 @@ static void allocator_end(struct controller *controller)
 	numbers_clear(&c->ports);
 	idset_done(&c->dirty_networks);
 	idset_done(&c->dirty_services);
-	idset_done(&c->leases);
+	idset_done(&c->registrations);
 	idset_done(&c->tasks);
 	idset_done(&c->waiting);
 	free(c->ingress);
@@ -340,7 +340,7 @@ static void cursors_restore(struct controller *controller, const struct store *s
 static void allocator_node_event(struct controller *controller, const struct store *s,
 				 const struct node *old, const struct node *cur)
 {
-	alloc_lease_node_event(controller, s, old, cur);
+	alloc_registration_node_event(controller, s, old, cur);
 	alloc_ingress_node_event(container_of(controller, struct controller_allocator, controller),
 				 old, cur);
 }
@@ -350,12 +350,12 @@ static const struct controller_class allocator_class = {
 	.size = sizeof(struct controller_allocator),
 	.init = allocator_begin,
 	.done = allocator_end,
-	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_LEASE},
+	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_REGISTRATION},
 	.derived = cursors_restore,
 	.network = alloc_network_event,
 	.service = alloc_service_event,
 	.task = alloc_task_event,
-	.lease = alloc_lease_event,
+	.registration = alloc_registration_event,
 	.node = allocator_node_event,
 	.cluster = alloc_ingress_cluster_event,
 	.step = allocator_step,

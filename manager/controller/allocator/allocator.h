@@ -78,9 +78,9 @@ struct controller_allocator {
 
 	struct idset dirty_networks;
 	struct idset dirty_services;
-	struct idset leases;  /* leases that need addresses, or whose node was removed */
-	struct idset tasks;   /* NEW tasks, and tasks whose ingress address is outdated */
-	struct idset waiting; /* tasks and services to retry when something is freed */
+	struct idset registrations; /* those that need addresses, or whose node was removed */
+	struct idset tasks;         /* NEW tasks, and tasks whose ingress address is outdated */
+	struct idset waiting;       /* tasks and services to retry when something is freed */
 	struct alloc_blocked *blocked;
 	bool freed; /* something was released since blocked objects were last retried */
 	int64_t retry_ns;
@@ -151,7 +151,7 @@ void alloc_subnets_unmark(struct controller_allocator *c, size_t from);
 /* Each alloc_x_step() returns true if the object must stay dirty although nothing changed. */
 bool alloc_network_step(struct controller_allocator *c, struct controller_step *step,
 			const char *id);
-/* Takes or releases a network address on behalf of a task, service or lease. */
+/* Takes or releases a network address on behalf of a task, service or registration. */
 void alloc_network_hold(struct controller_allocator *c, const char *network, const char *address,
 			bool hold);
 
@@ -195,9 +195,10 @@ void alloc_ingress_service_event(struct controller_allocator *c, const struct st
 void alloc_ingress_task_event(struct controller_allocator *c, const struct store *s,
 			      const struct task *old, const struct task *cur);
 
-/* allocator_lease.c */
-void alloc_lease_event(struct controller *controller, const struct store *s,
-		       const struct lease *old, const struct lease *cur);
-void alloc_lease_node_event(struct controller *controller, const struct store *s,
-			    const struct node *old, const struct node *cur);
-bool alloc_lease_step(struct controller_allocator *c, struct controller_step *step, const char *id);
+/* allocator_registration.c */
+void alloc_registration_event(struct controller *controller, const struct store *s,
+			      const struct registration *old, const struct registration *cur);
+void alloc_registration_node_event(struct controller *controller, const struct store *s,
+				   const struct node *old, const struct node *cur);
+bool alloc_registration_step(struct controller_allocator *c, struct controller_step *step,
+			     const char *id);

@@ -36,13 +36,13 @@ struct image_store;
 
 /*
  * Opens or creates the store in `data_root`, an absolute path that is created with mode 0710.
- * Returns -EBUSY if another process has it open. Leftovers of a crash are only moved to the trash,
+ * Returns -EBUSY if another process has it open. A crash's stale files are only moved to the trash,
  * which keeps this fast; image_store_sweep() deletes them.
  */
 int image_store_open(const char *data_root, struct image_store **ret, struct err *e);
 /*
- * Returns the names in layers/ that the database had no record of when it was opened, and that are
- * not leftovers of a crash. The store neither uses nor deletes them. It owns the list.
+ * Returns the names in layers/ that the database had no record of when it was opened, and that no
+ * crash has left behind. The store neither uses nor deletes them. It owns the list.
  */
 const struct strs *image_store_unrecorded(const struct image_store *store);
 /*

@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	auto_free char *next = xasprintf("%s/next", dir.path);
 	auto_free char *top = xasprintf("%s/v/_data", next);
 	CLEANUP(strmap_done) struct strmap volumes = {0};
-	struct marking m = {.generation = next, .volumes = &volumes};
+	struct marking m = {.version = next, .volumes = &volumes};
 	auto_buf paths = BUF_INIT(256);
 	struct err e = ERR_INIT;
 	struct stat before, after;
@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	for (size_t i = 0; i < size; i++)
 		(void)buf_addc(&paths, data[i] == '\n' ? '\0' : (char)data[i]);
-	assert(generation_prune(next, &volumes, &e) == 0);
+	assert(version_prune(next, &volumes, &e) == 0);
 	assert(faccessat(dir.fd, "next/link", F_OK, 0) < 0);
 	(void)marks_set(&m, &paths, &e);
 

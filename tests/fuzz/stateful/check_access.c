@@ -77,7 +77,7 @@ static void token_change_check(const struct store *s, const struct access_token 
 static bool op_is_from_node(uint32_t op)
 {
 	return op == CONTROL_TASK_STATUS || op == CONTROL_NODE_SEEN || op == CONTROL_NODE_LEFT ||
-	       op == CONTROL_NODE_CERTIFY || op == CONTROL_NODE_LEASES;
+	       op == CONTROL_NODE_CERTIFY || op == CONTROL_NODE_REGISTRATIONS;
 }
 
 static bool only_changes_status(const struct task *old, const struct task *cur)
@@ -102,8 +102,8 @@ static bool node_may_change(const char *node, const void *old, const void *cur)
 				   &((const struct node *)cur)->spec);
 	case KIND_NODE_VOLUMES:
 		return text_equal(o->id, node);
-	case KIND_LEASE:
-		return text_equal(((const struct lease *)o)->node, node);
+	case KIND_REGISTRATION:
+		return text_equal(((const struct registration *)o)->node, node);
 	case KIND_TASK:
 		return old && text_equal(((const struct task *)o)->node, node) &&
 		       (cur ? only_changes_status(old, cur) : !task_is_wanted(old));

@@ -72,7 +72,7 @@ static void node_verify(const struct node *n)
 void check_store(struct store *s)
 {
 	struct strmap owners = {0};
-	const struct lease *lease;
+	const struct registration *registration;
 	struct store_walk w;
 	const void *o;
 
@@ -82,9 +82,9 @@ void check_store(struct store *s)
 		service_verify(s, o, &owners);
 	for (store_walk_kind(&w, s, KIND_TASK); (o = store_walk_next(&w));)
 		task_verify(s, o, &owners);
-	for (store_walk_kind(&w, s, KIND_LEASE); (lease = store_walk_next(&w));)
-		STRS_EACH (address, &lease->addresses)
-			resource_claim(&owners, &lease->o, lease->network, address);
+	for (store_walk_kind(&w, s, KIND_REGISTRATION); (registration = store_walk_next(&w));)
+		STRS_EACH (address, &registration->addresses)
+			resource_claim(&owners, &registration->o, registration->network, address);
 	strmap_done(&owners);
 }
 

@@ -3,7 +3,7 @@
  *
  * containers.c and images.c simulate the rest.
  */
-#include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_git.h"
 #include "agent/engine/engine_mover.h"
@@ -130,19 +130,19 @@ void engine_overlay_gone(struct engine *e, const char *id)
 {
 }
 
-void engine_leases_attach(struct engine *e, engine_leases_request *ask, void *arg)
+void engine_registrations_attach(struct engine *e, engine_registrations_request *ask, void *arg)
 {
 }
 
-void engine_leases_session(struct engine *e, enum lease_session state)
+void engine_registrations_session(struct engine *e, enum registration_session state)
 {
 }
 
-void engine_leases_update(struct engine *e, const struct lease_list *list)
+void engine_registrations_update(struct engine *e, const struct registration_list *list)
 {
 }
 
-void engine_leases_end(struct engine *e)
+void engine_registrations_end(struct engine *e)
 {
 }
 

@@ -183,14 +183,14 @@ void data_trace(const struct slot_data *d)
 	char text[sizeof last];
 
 	(void)snprintf(text, sizeof text,
-		       "of %s on %s; %s to %s %s %s; standby %s%s, lease %s%s; %zu leftovers",
+		       "of %s on %s; %s to %s %s %s; standby %s%s, lease %s%s; %zu cleanups",
 		       d->service_name, host_name(d->node),
 		       op ? operation_kind_names[op->kind] : "nothing",
 		       host_name(op ? op->to : NULL), op ? operation_phase_names[op->phase] : "",
 		       op ? str_or_empty(op->error) : "", host_name(s ? s->node : NULL),
 		       s && s->taken ? " complete" : "",
 		       writer_lease_state_names[s ? s->lease.state : WRITER_LEASE_NONE],
-		       s && s->lease.lapsed ? " and lapsed" : "", d->leftovers.n);
+		       s && s->lease.lapsed ? " and lapsed" : "", d->cleanups.n);
 	if (strcmp(text, last) != 0)
 		trace("  data %s", text);
 	memcpy(last, text, sizeof last);
@@ -280,8 +280,8 @@ static const char *data_unsettled(const struct store *s)
 	/* The service has no replica, and its slot was released or has nothing to protect. */
 	if (!owner || (!owner->volumes[VOLUME_DATA].exists && !app_wanted(s, service)))
 		return NULL;
-	if (slot_operation_of(d) || (d && d->leftovers.n))
-		return "an operation or a leftover remains";
+	if (slot_operation_of(d) || (d && d->cleanups.n))
+		return "an operation or a cleanup remains";
 	if (!strmap_get(labels, "shoal.standby") != !(standby && standby->taken))
 		return "the standby does not follow the label";
 	if (!strmap_get(labels, "shoal.standby.failover") !=

@@ -59,8 +59,8 @@ void file_sync(struct file *f);
 /* Updates the host's `volumes` and its site's `copies` from the files, and checks the copies. */
 void disk_changed(struct host *h);
 void disk_lose_power(struct host *h);
-/* Reads the contents of a generation's volumes, and checks that they are of one instant. */
-void generation_read(struct file *generation, const char *what, unsigned ret[VOLUMES]);
+/* Reads the contents of a version's volumes, and checks that they are of one instant. */
+void version_read(struct file *version, const char *what, unsigned ret[VOLUMES]);
 
 /* ---- syscalls.c ---- */
 

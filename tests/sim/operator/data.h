@@ -45,7 +45,7 @@ void mover_kill(struct host *h, bool power);
 /* These faults stop the daemon for `us`: gracefully, or with damage to its file of orders. */
 void mover_restart(struct host *h, uint64_t us);
 void mover_lose_orders(struct host *h, uint64_t us);
-/* Gives the mover a new link, as a change of the node's role does. It interrupts all errands. */
+/* Gives the mover a new link, as a change of the node's role does. It interrupts all activities. */
 void mover_attach(struct host *h);
 bool mover_is_closing(const struct host *h);
 struct host *engine_host(const struct engine *engine);

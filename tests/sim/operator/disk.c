@@ -259,13 +259,13 @@ static bool instant_exists(const unsigned data[VOLUMES], unsigned set)
 	return false;
 }
 
-void generation_read(struct file *generation, const char *what, unsigned ret[VOLUMES])
+void version_read(struct file *version, const char *what, unsigned ret[VOLUMES])
 {
-	const char *host = generation->host->node.name;
+	const char *host = version->host->node.name;
 	unsigned set = 0;
 
 	for (enum volume_index v = 0; v < VOLUMES; v++) {
-		struct file *dir = file_find(generation, volume_names[v]);
+		struct file *dir = file_find(version, volume_names[v]);
 		unsigned log = number_read(file_find(dir, written_files[0]));
 		unsigned table = number_read(file_find(dir, written_files[1]));
 
@@ -303,7 +303,7 @@ static void copy_update(struct host *h, struct copy *c, struct file *dir)
 	}
 	if (stamp) {
 		now.stamp = stamp->text.n ? strtoll((char *)stamp->text.p, NULL, 10) : 0;
-		generation_read(stamp->parent, "a complete copy", now.data);
+		version_read(stamp->parent, "a complete copy", now.data);
 	}
 	if (now.stamp && now.stamp != c->stamp)
 		trace("    %s has a complete copy of write %u", h->node.name,

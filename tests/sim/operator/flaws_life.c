@@ -50,7 +50,7 @@ WRAP(standby_step);
 void wrap_standby_step(struct slot_step *x)
 {
 	real_standby_step(x);
-	LIST_EACH (left, &x->d->leftovers)
+	LIST_EACH (left, &x->d->cleanups)
 		if (flaw == FLAW_COPY_ABANDONED)
 			left->taken = 0;
 }

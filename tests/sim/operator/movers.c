@@ -22,7 +22,7 @@
 #include "sim/operator/flaws.h"
 
 #define LATENCY_US (20 * SIM_MS)
-#define EXIT_US (30 * SECOND) /* for the errands to end when the daemon exits */
+#define EXIT_US (30 * SECOND) /* for the activities to end when the daemon exits */
 
 static bool starting; /* a daemon, outside its own events */
 
@@ -52,8 +52,8 @@ bool action_fails(const struct host *h, enum volume_action action)
 
 	if (site->failing != action || !site->engine->mover)
 		return false;
-	for (const struct errand *x = site->engine->mover->state->errands; x; x = x->next) {
-		if (x->order.action != action || x->phase != ERRAND_ACTIVE)
+	for (const struct activity *x = site->engine->mover->state->activities; x; x = x->next) {
+		if (x->order.action != action || x->phase != ACTIVITY_ACTIVE)
 			continue;
 		site->failing = 0;
 		return true;
@@ -107,7 +107,7 @@ void wrap_log_line(enum log_level level, const char *format, ...)
 		real_log_line(level, "%s", text);
 }
 
-static void errand_trace(const struct errand *x, const char *text)
+static void activity_trace(const struct activity *x, const char *text)
 {
 	static const char *const names[ORDER_ACTION_MAX] = {
 		"",          "prepare",    "receive",     "send live", "send final",
@@ -118,20 +118,20 @@ static void errand_trace(const struct errand *x, const char *text)
 	      str_or_empty(names[x->order.action]), text);
 }
 
-WRAP(errand_set);
-void wrap_errand_set(struct errand *x, enum volume_outcome outcome, const struct err *e)
+WRAP(activity_set);
+void wrap_activity_set(struct activity *x, enum volume_outcome outcome, const struct err *e)
 {
 	if (e && e->code && !str_same(x->result.error, err_text(e)))
-		errand_trace(x, err_text(e));
-	real_errand_set(x, outcome, e);
+		activity_trace(x, err_text(e));
+	real_activity_set(x, outcome, e);
 }
 
-WRAP(errand_end);
-void wrap_errand_end(struct errand *x, int status, const struct err *e)
+WRAP(activity_end);
+void wrap_activity_end(struct activity *x, int status, const struct err *e)
 {
-	if (x->phase == ERRAND_ACTIVE)
-		errand_trace(x, status == 0 ? "succeeded" : e ? err_text(e) : strerror(-status));
-	real_errand_end(x, status, e);
+	if (x->phase == ACTIVITY_ACTIVE)
+		activity_trace(x, status == 0 ? "succeeded" : e ? err_text(e) : strerror(-status));
+	real_activity_end(x, status, e);
 }
 
 /* ---- Images. They arrive at once, so that a slow download does not delay an operation ---- */

@@ -13,7 +13,7 @@
 struct saved_snapshot {
 	char *id;
 	json_t *listing;    /* as `restic snapshots` prints it */
-	struct file *files; /* a generation */
+	struct file *files; /* a version */
 };
 
 struct restic {
@@ -73,7 +73,7 @@ static void backup_run(struct restic *r)
 	unsigned data[VOLUMES];
 
 	files_copy(r->dir, s.files);
-	generation_read(s.files, "a backup", data);
+	version_read(s.files, "a backup", data);
 	s.id = snapshot_id(data);
 	s.listing = listing_make(r, s.id);
 	*LIST_ADD(&repository) = s;

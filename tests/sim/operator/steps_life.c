@@ -162,7 +162,7 @@ static bool standby_is_ready(void)
 	enum standby_kind kind = volume_protection().standby;
 
 	return kind == STANDBY_NONE ||
-	       (life_standby() && !d->leftovers.n && !standby_predates_stop(d->standby) &&
+	       (life_standby() && !d->cleanups.n && !standby_predates_stop(d->standby) &&
 		(kind == STANDBY_MANUAL || d->standby->lease.state == WRITER_LEASE_HELD));
 }
 

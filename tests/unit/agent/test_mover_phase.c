@@ -22,17 +22,18 @@
 		return ret & ALL(phases);                                             \
 	}
 
-REACHABLE_DEFINE(errand, ERRAND_PHASES, ERRAND_EVENTS)
+REACHABLE_DEFINE(activity, ACTIVITY_PHASES, ACTIVITY_EVENTS)
 REACHABLE_DEFINE(save, SAVE_PHASES, SAVE_EVENTS)
 REACHABLE_DEFINE(sweep, SWEEP_PHASES, SWEEP_EVENTS)
 REACHABLE_DEFINE(trust, TRUST_PHASES, TRUST_EVENTS)
 
-#define UNORDERED (BIT(ERRAND_WITHDRAWING) | BIT(ERRAND_WITHDRAWN) | BIT(ERRAND_OBSOLETE))
+#define UNORDERED (BIT(ACTIVITY_WITHDRAWING) | BIT(ACTIVITY_WITHDRAWN) | BIT(ACTIVITY_OBSOLETE))
 
 static void every_phase_is_reachable(void **state)
 {
-	assert_int_equal(errand_reachable(ERRAND_NEW, ~0u) | errand_reachable(ERRAND_LOADED, ~0u),
-			 ALL(ERRAND_PHASES));
+	assert_int_equal(activity_reachable(ACTIVITY_NEW, ~0u) |
+				 activity_reachable(ACTIVITY_LOADED, ~0u),
+			 ALL(ACTIVITY_PHASES));
 	assert_int_equal(save_reachable(SAVE_DONE, ~0u), ALL(SAVE_PHASES));
 	assert_int_equal(sweep_reachable(SWEEP_AWAITING_ORDERS, ~0u), ALL(SWEEP_PHASES));
 	assert_int_equal(trust_reachable(TRUST_FULL, ~0u), ALL(TRUST_PHASES));
@@ -40,31 +41,31 @@ static void every_phase_is_reachable(void **state)
 
 static void an_order_can_be_repeated_or_withdrawn_in_any_phase(void **state)
 {
-	for (enum errand_phase p = 0; p < ERRAND_PHASES; p++) {
+	for (enum activity_phase p = 0; p < ACTIVITY_PHASES; p++) {
 		if (BIT(p) & UNORDERED)
 			continue;
-		assert_int_equal(errand_phase_next(p, ERRAND_ON_ORDER),
-				 p == ERRAND_LOADED ? ERRAND_CONFIRMED : p);
-		assert_true(BIT(errand_phase_next(p, ERRAND_ON_WITHDRAW)) & UNORDERED);
+		assert_int_equal(activity_phase_next(p, ACTIVITY_ON_ORDER),
+				 p == ACTIVITY_LOADED ? ACTIVITY_CONFIRMED : p);
+		assert_true(BIT(activity_phase_next(p, ACTIVITY_ON_WITHDRAW)) & UNORDERED);
 	}
 }
 
 static void a_withdrawal_is_never_undone(void **state)
 {
-	assert_int_equal(errand_reachable(ERRAND_WITHDRAWING, ~0u), UNORDERED);
+	assert_int_equal(activity_reachable(ACTIVITY_WITHDRAWING, ~0u), UNORDERED);
 }
 
-static void an_errand_with_a_result_never_starts_again(void **state)
+static void an_activity_with_a_result_never_starts_again(void **state)
 {
-	assert_int_equal(errand_reachable(ERRAND_ENDED, ~0u),
-			 BIT(ERRAND_ENDED) | BIT(ERRAND_OBSOLETE));
+	assert_int_equal(activity_reachable(ACTIVITY_ENDED, ~0u),
+			 BIT(ACTIVITY_ENDED) | BIT(ACTIVITY_OBSOLETE));
 }
 
-static void a_working_errand_must_end_before_anything_else(void **state)
+static void a_working_activity_must_end_before_anything_else(void **state)
 {
-	assert_int_equal(
-		errand_reachable(ERRAND_ACTIVE, ~(BIT(ERRAND_ON_STOPPED) | BIT(ERRAND_ON_RESULT))),
-		BIT(ERRAND_ACTIVE) | BIT(ERRAND_STOPPING) | BIT(ERRAND_WITHDRAWING));
+	assert_int_equal(activity_reachable(ACTIVITY_ACTIVE,
+					    ~(BIT(ACTIVITY_ON_STOPPED) | BIT(ACTIVITY_ON_RESULT))),
+			 BIT(ACTIVITY_ACTIVE) | BIT(ACTIVITY_STOPPING) | BIT(ACTIVITY_WITHDRAWING));
 }
 
 static void a_change_is_saved_only_by_a_successful_write_that_starts_after_it(void **state)
@@ -95,7 +96,7 @@ static void a_change_during_a_sweep_needs_another_sweep(void **state)
 	assert_int_equal(sweep_phase_next(changed, SWEEP_ON_FAILURE), SWEEP_DUE);
 }
 
-static void each_doubt_needs_its_own_remedy(void **state)
+static void each_loss_of_trust_needs_its_own_remedy(void **state)
 {
 	assert_false(trust_reachable(TRUST_LOST, ~BIT(TRUST_ON_RECOVERED)) & BIT(TRUST_FULL));
 	assert_false(trust_reachable(TRUST_OUTDATED, ~BIT(TRUST_ON_TAKEOVER)) & BIT(TRUST_FULL));
@@ -110,12 +111,12 @@ int main(void)
 		TEST(every_phase_is_reachable),
 		TEST(an_order_can_be_repeated_or_withdrawn_in_any_phase),
 		TEST(a_withdrawal_is_never_undone),
-		TEST(an_errand_with_a_result_never_starts_again),
-		TEST(a_working_errand_must_end_before_anything_else),
+		TEST(an_activity_with_a_result_never_starts_again),
+		TEST(a_working_activity_must_end_before_anything_else),
 		TEST(a_change_is_saved_only_by_a_successful_write_that_starts_after_it),
 		TEST(no_sweep_runs_before_the_first_orders),
 		TEST(a_change_during_a_sweep_needs_another_sweep),
-		TEST(each_doubt_needs_its_own_remedy),
+		TEST(each_loss_of_trust_needs_its_own_remedy),
 	};
 
 	return RUN_TESTS(tests);

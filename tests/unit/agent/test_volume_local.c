@@ -112,7 +112,7 @@ static void one_goes_and_one_comes(void **state)
 }
 
 /*
- * Directories left by an interrupted create or remove are listed as leftovers, not used as volumes.
+ * Directories left by an interrupted create or remove are listed as stale, not used as volumes.
  */
 static void what_was_cut_short_is_no_volume(void **state)
 {

@@ -17,13 +17,13 @@ static uv_loop_t loop;
 static struct mover_state m;
 static struct mover mover = {.state = &m};
 static struct engine engine = {.config.loop = &loop, .mover = &mover};
-static struct errand replica, holder;
+static struct activity replica, holder;
 static struct facts {
 	bool announced, exited, sent, failed; /* set by the test */
 	bool stopping, sending, done;         /* set by the shutdown */
 } now;
 
-static bool copy_step(struct errand *x, void (*sent)(struct errand *x))
+static bool copy_step(struct activity *x, void (*sent)(struct activity *x))
 {
 	now.sending = true;
 	if (now.sent && !x->result.final) {
@@ -33,11 +33,11 @@ static bool copy_step(struct errand *x, void (*sent)(struct errand *x))
 	return now.sent || now.failed;
 }
 
-STUB(lease_hold_announce, bool, (struct errand * x), now.announced);
-STUB(lease_hold_return, void, (struct errand * x), x->result.shutdown = LEASE_RETURNED);
+STUB(lease_hold_announce, bool, (struct activity * x), now.announced);
+STUB(lease_hold_return, void, (struct activity * x), x->result.shutdown = LEASE_RETURNED);
 STUB(engine_writers_have_stopped, bool, (struct engine * e, const struct strmap *volumes),
      now.exited);
-STUB(replicate_finish, bool, (struct errand * x, void (*sent)(struct errand *x)),
+STUB(replicate_finish, bool, (struct activity * x, void (*sent)(struct activity *x)),
      copy_step(x, sent));
 
 static void on_announced(void *arg)
@@ -65,7 +65,7 @@ static void each_step_waits_for_the_previous_one(void **state)
 	now.sent = true;
 	loop_advance(&loop, LATE_MS);
 	assert_true(holder.result.shutdown == LEASE_RETURNED && !now.done);
-	m.errands = NULL; /* the slot has failed over */
+	m.activities = NULL; /* the slot has failed over */
 	loop_advance(&loop, LATE_MS);
 	assert_true(now.done);
 }
@@ -111,16 +111,16 @@ static int setup(void **state)
 	assert_int_equal(uv_loop_init(&loop), 0);
 	now = (struct facts){0};
 	m = (struct mover_state){.engine = &engine};
-	replica = (struct errand){.engine = &engine,
-				  .phase = ERRAND_ACTIVE,
-				  .order = {.action = ORDER_REPLICATE,
-					    .slot_id = (char *)"db.1",
-					    .service_name = (char *)"db",
-					    .peer = (char *)"n2"}};
+	replica = (struct activity){.engine = &engine,
+				    .phase = ACTIVITY_ACTIVE,
+				    .order = {.action = ORDER_REPLICATE,
+					      .slot_id = (char *)"db.1",
+					      .service_name = (char *)"db",
+					      .peer = (char *)"n2"}};
 	holder = replica;
 	holder.order.action = ORDER_HOLD_LEASE;
-	DL_APPEND(m.errands, &holder);
-	DL_APPEND(m.errands, &replica);
+	DL_APPEND(m.activities, &holder);
+	DL_APPEND(m.activities, &replica);
 	engine_mover_shutdown(&engine, on_announced, on_done, NULL);
 	return 0;
 }

@@ -113,20 +113,20 @@ static void a_longer_drain_time_is_refused(void **state)
 	}
 }
 
-static void a_lease_with_too_many_aliases_is_refused(void **state)
+static void a_registration_with_too_many_aliases_is_refused(void **state)
 {
 	enum { ALIAS = 12, FRAMING = 4 };
-	struct lease_request r = {.endpoint = text_of_length(ID_HOST_LEN),
-				  .network = xstrdup("net"),
-				  .name = xstrdup("web")};
+	struct registration_request r = {.endpoint = text_of_length(ID_HOST_LEN),
+					 .network = xstrdup("net"),
+					 .name = xstrdup("web")};
 
-	while (r.aliases.n < LIMIT_LEASE_ALIASES / (ALIAS + FRAMING))
+	while (r.aliases.n < LIMIT_REGISTRATION_ALIASES / (ALIAS + FRAMING))
 		*LIST_ADD(&r.aliases) = text_of_length(ALIAS);
-	assert_ok(lease_request_check(&r, &last), &last);
+	assert_ok(registration_request_check(&r, &last), &last);
 	strs_add(&r.aliases, "x");
-	assert_int_equal(lease_request_check(&r, &last), -EINVAL);
+	assert_int_equal(registration_request_check(&r, &last), -EINVAL);
 	assert_contains(last.msg, "use fewer aliases");
-	table_done(&lease_request_table, &r);
+	table_done(&registration_request_table, &r);
 }
 
 /* ---- Backups ---- */
@@ -365,7 +365,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		FIXTURE_TEST(the_largest_service_can_be_updated_but_cannot_grow),
 		FIXTURE_TEST(a_longer_drain_time_is_refused),
-		FIXTURE_TEST(a_lease_with_too_many_aliases_is_refused),
+		FIXTURE_TEST(a_registration_with_too_many_aliases_is_refused),
 		FIXTURE_TEST(the_largest_header_that_is_written_can_be_read),
 		FIXTURE_TEST(the_latest_logs_are_kept_even_if_the_clock_was_set_back),
 		FIXTURE_TEST(all_missing_nodes_are_called_but_not_at_once),

@@ -195,7 +195,7 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 	controllers_apply(c, &batch);
 	c->speaker = NULL;
 	check_updates(c->store);
-	check_moves(c->store);
+	check_relocations(c->store);
 	if (c->many_leaders)
 		controllers_reset(c);
 	return true;

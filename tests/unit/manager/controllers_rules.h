@@ -93,9 +93,9 @@ static inline bool starts_first(const struct store *s, const char *id)
 }
 
 /* Returns true for a replacement that shares its slot with the old task until it is running. */
-static inline bool move_is_open(const struct task *t)
+static inline bool relocation_is_open(const struct task *t)
 {
-	return t->move && t->move->of && !t->move->up && !t->move->failed;
+	return t->relocation && t->relocation->of && !t->relocation->up && !t->relocation->failed;
 }
 
 static inline void check_unique_all(const struct store *s)
@@ -135,10 +135,10 @@ static inline void check_unique_all(const struct store *s)
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
 				 starts_first(s, t->service) ? t->template_version : 0,
-				 move_is_open(t)     ? " moving"
-				 : task_replaces(t)  ? " held"
-				 : task_is_canary(t) ? " canary"
-						     : "");
+				 relocation_is_open(t) ? " moving"
+				 : task_replaces(t)    ? " held"
+				 : task_is_canary(t)   ? " canary"
+						       : "");
 		if (task_is_over(t))
 			continue;
 		LIST_EACH (a, &t->networks)
@@ -189,8 +189,8 @@ static inline void check_updates(const struct store *s)
 	}
 }
 
-/* Counts the moves in progress of the service's current rebalance. */
-static inline size_t moves_in_flight(const struct store *s, const struct service *svc)
+/* Counts the relocations in progress of the service's current rebalance. */
+static inline size_t relocations_in_flight(const struct store *s, const struct service *svc)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -198,12 +198,12 @@ static inline size_t moves_in_flight(const struct store *s, const struct service
 
 	store_walk_service_tasks(&w, s, svc->o.id);
 	while ((t = store_walk_next(&w)))
-		n += t->move && t->move->run == svc->rebalance->number && move_is_open(t) &&
-		     task_is_live(t);
+		n += t->relocation && t->relocation->run == svc->rebalance->number &&
+		     relocation_is_open(t) && task_is_live(t);
 	return n;
 }
 
-static inline void check_moves(const struct store *s)
+static inline void check_relocations(const struct store *s)
 {
 	struct update_rules rules;
 	const struct service *svc;
@@ -214,7 +214,7 @@ static inline void check_moves(const struct store *s)
 		if (!svc->rebalance)
 			continue;
 		update_rules_of(svc->spec.update, &rules);
-		assert_in_range(moves_in_flight(s, svc), 0,
+		assert_in_range(relocations_in_flight(s, svc), 0,
 				rules.parallelism == UINT64_MAX ? 1 : rules.parallelism);
 	}
 }

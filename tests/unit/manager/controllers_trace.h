@@ -14,9 +14,9 @@ static inline void trace_task(const struct task *t)
 		      !t->update          ? ""
 		      : t->update->failed ? ", update failed"
 					  : ", update",
-		      !t->move          ? ""
-		      : t->move->failed ? ", move failed"
-					: ", move",
+		      !t->relocation          ? ""
+		      : t->relocation->failed ? ", relocation failed"
+					      : ", relocation",
 		      t->displaced ? ", displaced" : "");
 }
 

@@ -355,7 +355,7 @@ static void a_task_that_turns_unready_while_it_is_monitored_fails_the_update(voi
 
 static enum task_state stays_starting(struct controllers *unused, const struct task *t)
 {
-	return t->move ? MAX_OF(t->status.state, TASK_STARTING) : TASK_RUNNING;
+	return t->relocation ? MAX_OF(t->status.state, TASK_STARTING) : TASK_RUNNING;
 }
 
 /* After an outage of the managers, the first report of a running task can say it is unready. */
@@ -375,7 +375,7 @@ static void a_drain_keeps_the_old_task_while_the_new_one_is_unready(void **state
 	node_availability(c, any("v1")->node, AVAILABILITY_DRAIN);
 	controllers_pass(c, NS_PER_SEC);
 	for (store_walk_service_tasks(&w, c->store, "web"); (t = store_walk_next(&w));)
-		if (t->move)
+		if (t->relocation)
 			str_set(&id, t->o.id);
 	assert_non_null(id);
 	copy = controllers_edit(c, KIND_TASK, id);

@@ -93,7 +93,7 @@ static void a_task_on_a_lost_node_counts_against_the_budget(void **state)
 	node_state(c, first->node, NODE_DOWN);
 	id = xstrdup(second->o.id);
 	node_availability(c, second->node, AVAILABILITY_DRAIN);
-	pass((LIMIT_MOVE_WAIT_MS * NS_PER_MS) + MINUTE);
+	pass((LIMIT_RELOCATION_WAIT_MS * NS_PER_MS) + MINUTE);
 	assert_true(is_serving(store_task(c->store, id)));
 }
 

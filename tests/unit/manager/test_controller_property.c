@@ -430,7 +430,7 @@ static void heal(struct controllers *c)
 /* A move is abandoned when the task that it was to replace completes, for example. */
 static bool is_abandoned(const struct task *t)
 {
-	return t->move && t->move->failed && !t->move->up;
+	return t->relocation && t->relocation->failed && !t->relocation->up;
 }
 
 /* A rollback stops an update's start-first task, and keeps the task that it was to replace. */

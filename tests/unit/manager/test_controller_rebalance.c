@@ -1,9 +1,9 @@
 /*
  * Tests of rebalancing and draining, with all controllers running.
  *
- * Tasks move start-first, a limited number at a time, until the spread is even. The tests cover
- * immovable tasks, failures, concurrent updates and the automatic policy, most of them also with a
- * leader change after every batch.
+ * Tasks are relocated start-first, a limited number at a time, until the spread is even. The tests
+ * cover immovable tasks, failures, concurrent updates and the automatic policy, most of them also
+ * with a leader change after every batch.
  */
 #include "model/value/labels.h"
 #include "unit/manager/controllers.h"
@@ -95,7 +95,7 @@ static void ask(void **state)
 
 static bool is_move(const struct task *t)
 {
-	return t->move && t->move->of;
+	return t->relocation && t->relocation->of;
 }
 
 /* While set, new tasks do not start. */
@@ -105,7 +105,7 @@ static enum task_state hold_new(struct controllers *c, const struct task *t)
 	return (is_move(t) || t->update) && held ? TASK_PREPARING : TASK_RUNNING;
 }
 
-/* The old task runs until its replacement does, and only then does the next move start. */
+/* The old task runs until its replacement does, and only then does the next relocation start. */
 static void one_at_a_time_run(bool many_leaders)
 {
 	struct controllers *c = crowded(NULL, 1, many_leaders);
@@ -117,7 +117,7 @@ static void one_at_a_time_run(bool many_leaders)
 		if (moved == 0)
 			service_rebalance(c, "web");
 		controllers_pass(c, NS_PER_SEC / 2);
-		assert_int_equal(moves_in_flight(c->store, web(c)), 1);
+		assert_int_equal(relocations_in_flight(c->store, web(c)), 1);
 		assert_running(c, "web", 6);
 		assert_int_equal(on_node(c, "web", "n1"), 6 - moved);
 		held = false;
@@ -144,7 +144,7 @@ static void automatic_run(bool many_leaders)
 	node_add(c, "n3", 8 * CPU, 8 * GIB);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(on_node(c, "web", "n3"), 3);
-	/* n3 goes down and returns. Its tasks are rescheduled, and then three move back. */
+	/* n3 goes down and returns. Its tasks are rescheduled, and then three return. */
 	node_state(c, "n3", NODE_DOWN);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(on_node(c, "web", "n1"), 6);
@@ -197,7 +197,7 @@ static void stuck_run(enum task_state (*fate)(struct controllers *c, const struc
 	assert_spread(c, 6, 0, 0);
 	assert_state(c, REBALANCE_PAUSED, "rebalance paused after 3 failed moves: task ");
 	assert_state(c, REBALANCE_PAUSED, why);
-	assert_int_equal(web(c)->rebalance->failed, LIMIT_MOVE_FAILURES);
+	assert_int_equal(web(c)->rebalance->failed, LIMIT_RELOCATION_FAILURES);
 	c->fate = NULL;
 	controllers_reset(c);
 	controllers_pass(c, 3600 * NS_PER_SEC);
@@ -230,8 +230,8 @@ static void both_fail(void **state)
 	(void)controllers_quiet(c);
 	store_walk_service_tasks(&w, c->store, "web");
 	while ((t = store_walk_next(&w)))
-		if (t->move)
-			snprintf(old, sizeof old, "%s", t->move->of);
+		if (t->relocation)
+			snprintf(old, sizeof old, "%s", t->relocation->of);
 	task_report(c, store_task(c->store, old), TASK_FAILED);
 	(void)controllers_quiet(c);
 	assert_running(c, "web", 5);
@@ -251,10 +251,10 @@ static void update_between_run(bool many_leaders)
 	held = true;
 	service_rebalance(c, "web");
 	(void)controllers_quiet(c);
-	assert_int_equal(moves_in_flight(c->store, web(c)), 1);
+	assert_int_equal(relocations_in_flight(c->store, web(c)), 1);
 	service_force(c, "web");
 	controllers_pass(c, 2 * NS_PER_SEC);
-	assert_int_equal(moves_in_flight(c->store, web(c)), 0);
+	assert_int_equal(relocations_in_flight(c->store, web(c)), 0);
 	assert_state(c, REBALANCE_MOVING, "waiting: the service is being updated");
 	held = false;
 	controllers_pass(c, 120 * NS_PER_SEC);
@@ -271,7 +271,7 @@ static void update_between(void **state)
 	update_between_run(true);
 }
 
-/* Only as many tasks move as the other nodes have resources for. */
+/* Only as many tasks are relocated as the other nodes have resources for. */
 static void no_room(void **state)
 {
 	struct controllers *c = controllers_new(1);
@@ -417,8 +417,8 @@ static void drain_stuck_run(enum task_state (*fate)(struct controllers *c, const
 	assert_spread(c, 0, 6, 0);
 	store_walk_service_tasks(&w, c->store, "web");
 	while ((t = store_walk_next(&w)))
-		failed += t->move && t->move->of && t->move->failed;
-	assert_int_equal(failed, 3 * LIMIT_MOVE_FAILURES);
+		failed += t->relocation && t->relocation->of && t->relocation->failed;
+	assert_int_equal(failed, 3 * LIMIT_RELOCATION_FAILURES);
 	controllers_free(c);
 }
 
@@ -426,15 +426,15 @@ static void drain_stuck(void **state)
 {
 	drain_stuck_run(moved_fail, NS_PER_SEC, false);
 	drain_stuck_run(moved_fail, NS_PER_SEC, true);
-	drain_stuck_run(moved_hang, LIMIT_MOVE_WAIT_MS * NS_PER_MS * 2, false);
-	drain_stuck_run(moved_hang, LIMIT_MOVE_WAIT_MS * NS_PER_MS * 2, true);
+	drain_stuck_run(moved_hang, LIMIT_RELOCATION_WAIT_MS * NS_PER_MS * 2, false);
+	drain_stuck_run(moved_hang, LIMIT_RELOCATION_WAIT_MS * NS_PER_MS * 2, true);
 }
 
 /*
- * A move's destination is drained before the move settles. Only one of the rebalance and the drain
- * acts, so the slot never has more than the old task and one replacement.
+ * A relocation's destination is drained before the relocation settles. Only one of the rebalance
+ * and the drain acts, so the slot never has more than the old task and one replacement.
  */
-static void drain_moved(void **state)
+static void drain_relocationd(void **state)
 {
 	struct controllers *c = crowded(NULL, 1, false);
 	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
@@ -484,7 +484,8 @@ static void drain_between(void **state)
 	assert_spread(c, 0, 0, 6);
 	assert_int_equal(web(c)->update_status->state, UPDATE_COMPLETED);
 	/*
-	 * With no other node available, the tasks keep running for a while, and move once one is.
+	 * With no other node available, the tasks keep running for a while, and are relocated once
+	 * one is.
 	 */
 	node_availability(c, "n3", AVAILABILITY_DRAIN);
 	controllers_pass(c, NOWHERE_NS - 2 * NS_PER_SEC);
@@ -538,9 +539,10 @@ static void drain_nowhere(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(ask),           TEST(one_at_a_time),  TEST(automatic),   TEST(stuck),
-		TEST(both_fail),     TEST(update_between), TEST(no_room),     TEST(many_services),
-		TEST(shrunk),        TEST(drain),          TEST(drain_stuck), TEST(drain_moved),
+		TEST(ask),           TEST(one_at_a_time), TEST(automatic),
+		TEST(stuck),         TEST(both_fail),     TEST(update_between),
+		TEST(no_room),       TEST(many_services), TEST(shrunk),
+		TEST(drain),         TEST(drain_stuck),   TEST(drain_relocationd),
 		TEST(drain_between), TEST(drain_nowhere),
 	};
 

@@ -428,7 +428,7 @@ static void a_drain_continues_beside_a_task_that_stays_unready(void **state)
 		if (strcmp(task_in(c, "web", slot)->node, "n2") == 0)
 			status_set(task_in(c, "web", slot), (struct task_status){.unready = true});
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
-	pass((LIMIT_MOVE_WAIT_MS - 1) * NS_PER_MS);
+	pass((LIMIT_RELOCATION_WAIT_MS - 1) * NS_PER_MS);
 	assert_int_equal(fewest_ready, 5);
 	pass(NS_PER_SEC);
 	assert_int_equal(store_node_counts(c->store, "n1").live, 0);

@@ -656,8 +656,8 @@ static void a_drain_stops_an_old_task_whose_moves_have_failed_before(void **stat
 	c->now += NS_PER_SEC;
 	old = object_clone(&task_in(c, "web", 1)->o);
 	node = xstrdup(old->node);
-	old->move = xcalloc(1, sizeof *old->move);
-	old->move->tries = LIMIT_MOVE_FAILURES;
+	old->relocation = xcalloc(1, sizeof *old->relocation);
+	old->relocation->tries = LIMIT_RELOCATION_FAILURES;
 	controllers_update(c, old);
 	node_availability(c, node, AVAILABILITY_PAUSE);
 	c->fate = bad_never_start;

@@ -76,7 +76,7 @@ static void a_failure_at_any_step_returns_the_task_even_to_a_paused_node(void **
 		failing = steps[i];
 		assert_ok(request(CONTROL_SLOT_MOVE, "n2"), &last);
 		assert_failed("the disk is full", "n1");
-		assert_int_equal(data()->leftovers.n, 0);
+		assert_int_equal(data()->cleanups.n, 0);
 	}
 	task_report(c, task_in(c, db()->o.id, 1), TASK_FAILED);
 	time_pass(MINUTE);
@@ -144,9 +144,9 @@ static void a_failed_cleanup_is_ordered_again(void **state)
 	operation_start(CONTROL_SLOT_MOVE, "n2", 0);
 	failing = 0;
 	time_pass((LIMIT_ORDER_RETRY_S - 1) * SECOND);
-	assert_says(data()->leftovers.v[0].error, "the disk is full");
+	assert_says(data()->cleanups.v[0].error, "the disk is full");
 	time_pass(2 * SECOND);
-	assert_int_equal(data()->leftovers.n, 0);
+	assert_int_equal(data()->cleanups.n, 0);
 }
 
 static void a_takeover_ends_the_operation_and_renews_the_standby(void **state)
@@ -376,7 +376,7 @@ static void a_failover_needs_a_lapsed_lease_and_a_node_that_is_down(void **state
 	assert_string_equal(r->caller.operation, "ServiceFailover");
 	assert_non_null(strstr(r->detail, "automatic, slot 1 to node n2, copy from "));
 	assert_string_equal(db_node(), "n2");
-	assert_int_equal(data()->leftovers.v[0].kind, LEFTOVER_DIVERGED);
+	assert_int_equal(data()->cleanups.v[0].kind, CLEANUP_DIVERGED);
 }
 
 static void a_move_does_not_delay_a_failover(void **state)
@@ -530,15 +530,15 @@ static void the_number_and_names_of_volumes_are_limited(void **state)
 	object_free(&s->o);
 }
 
-static void leftovers_are_limited(void **state)
+static void cleanups_are_limited(void **state)
 {
-	char nodes[LIMIT_SLOT_LEFTOVERS + 1][8];
+	char nodes[LIMIT_SLOT_CLEANUPS + 1][8];
 
 	swarm_start(NULL);
-	for (unsigned i = 0; i <= LIMIT_SLOT_LEFTOVERS; i++) {
+	for (unsigned i = 0; i <= LIMIT_SLOT_CLEANUPS; i++) {
 		(void)snprintf(nodes[i], sizeof nodes[i], "m%02u", i);
 		node_join(nodes[i]);
-		if (i < LIMIT_SLOT_LEFTOVERS)
+		if (i < LIMIT_SLOT_CLEANUPS)
 			operation_start(CONTROL_SLOT_MOVE, nodes[i], ORDER_RETIRE);
 	}
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "16 of its former nodes");
@@ -604,7 +604,7 @@ int main(void)
 		SWARM_TEST(a_backup_ends_with_its_node_or_its_volumes),
 		SWARM_TEST(a_result_counts_only_from_the_node_that_has_the_order),
 		SWARM_TEST(the_number_and_names_of_volumes_are_limited),
-		SWARM_TEST(leftovers_are_limited),
+		SWARM_TEST(cleanups_are_limited),
 		SWARM_TEST(a_slot_beyond_the_limit_gets_the_next_free_place),
 	};
 

@@ -4,7 +4,7 @@
  */
 #include "unit/manager/policy_rig.h"
 
-#include "model/swarm/lease.h"
+#include "model/swarm/registration.h"
 #include "model/service/task_features.h"
 
 #define RUNS(image) SHOP_WEB(CONTAINER("'Image':'" image "'"))
@@ -57,17 +57,17 @@ static void a_foreign_services_name_needs_a_grant_in_whichever_network_it_is(voi
 
 static void a_standalone_containers_name_needs_a_grant(void **state)
 {
-	struct lease *lease = object_new(KIND_LEASE, "node.key", 1);
+	struct registration *registration = object_new(KIND_REGISTRATION, "node.key", 1);
 
 	(void)state;
 	rig_up();
 	(void)token_put("ci", ACCESS_DEPLOY, "network=proxy");
-	lease->node = xstrdup("node");
-	lease->network = xstrdup(id_of("shop_x_net"));
-	lease->request.name = xstrdup("Vault");
-	put(NULL, &lease->o);
+	registration->node = xstrdup("node");
+	registration->network = xstrdup(id_of("shop_x_net"));
+	registration->request.name = xstrdup("Vault");
+	put(NULL, &registration->o);
 	assert_fails(deploy_alias("shop_vault", "vault"), -EACCES, "alias=vault");
-	put(&lease->o, NULL);
+	put(&registration->o, NULL);
 	assert_done(deploy_alias("shop_vault", "vault"));
 }
 

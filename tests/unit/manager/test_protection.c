@@ -375,8 +375,8 @@ static void a_failover_names_the_writes_that_it_has_lost(void **state)
 static void only_admins_see_the_repository_and_removed_services(void **state)
 {
 	web_protect(STICKY);
-	SLOT_EDIT(*LIST_ADD(&d->leftovers) = ((struct slot_leftover){.node = xstrdup("n2"),
-								     .error = xstrdup("busy")}));
+	SLOT_EDIT(*LIST_ADD(&d->cleanups) =
+			  ((struct slot_cleanup){.node = xstrdup("n2"), .error = xstrdup("busy")}));
 	assert_string_equal(found_by("ci", MIDNIGHT), "cleanup-failing");
 	assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
 	repository_add();

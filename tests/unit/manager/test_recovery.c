@@ -97,7 +97,7 @@ static void a_slot_starts_on_the_node_that_has_the_kept_volume(void **state)
 	volume_report("n3", "data");
 	work();
 	assert_string_equal(db_node(), "n3");
-	assert_int_equal(data()->leftovers.v[0].kind, LEFTOVER_DIVERGED);
+	assert_int_equal(data()->cleanups.v[0].kind, CLEANUP_DIVERGED);
 	assert_int_equal(data()->backup->succeeded, 0); /* a kept volume is no backup */
 }
 

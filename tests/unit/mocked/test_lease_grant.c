@@ -14,8 +14,8 @@ static uv_loop_t loop;
 static struct mover_state mover_state;
 static struct mover mover = {.state = &mover_state};
 static struct engine engine = {.config.loop = &loop, .mover = &mover};
-static struct errand granter;
-static const struct errand installer = {.engine = &engine, .order.lease = (char *)"lease"};
+static struct activity granter;
+static const struct activity installer = {.engine = &engine, .order.lease = (char *)"lease"};
 static const struct stream_ops *ops;
 static uint64_t now_ms;
 static unsigned grants;
@@ -30,11 +30,11 @@ int wrap_clock_gettime(clockid_t id, struct timespec *t)
 	return 0;
 }
 
-STUB(errand_report, void, (struct errand * x), 0);
-STUB(errand_save, void, (struct errand * x), saved = false);
-STUB(errand_is_saved, bool, (const struct errand *x), saved);
-STUB(errand_save_error, const struct err *, (const struct errand *x), NULL);
-STUB(errand_end, void, (struct errand * x, int status, const struct err *e), 0);
+STUB(activity_report, void, (struct activity * x), 0);
+STUB(activity_save, void, (struct activity * x), saved = false);
+STUB(activity_is_saved, bool, (const struct activity *x), saved);
+STUB(activity_save_error, const struct err *, (const struct activity *x), NULL);
+STUB(activity_end, void, (struct activity * x, int status, const struct err *e), 0);
 STUB(stream_start, void, (struct stream * s, const struct stream_ops *o, void *data), ops = o);
 STUB(stream_send_copy, int, (struct stream * s, uint16_t type, const void *p, size_t n),
      !(grants += type == LEASE_FRAME_GRANT));
@@ -132,7 +132,7 @@ static int setup(void **state)
 	mover_state = (struct mover_state){.opened_ms = now_ms += 1000};
 	grants = 0;
 	saved = true;
-	granter = (struct errand){.engine = &engine, .order.id = (char *)"lease"};
+	granter = (struct activity){.engine = &engine, .order.id = (char *)"lease"};
 	assert_int_equal(uv_loop_init(&loop), 0);
 	lease_grant_action.start(&granter);
 	return 0;

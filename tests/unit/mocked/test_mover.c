@@ -1,5 +1,5 @@
 /*
- * Tests of the mover's reconciliation of errands with orders, with stand-in actions and threads.
+ * Tests of the mover's reconciliation of activities with orders, with stand-in actions and threads.
  *
  * tests/sim/operator runs the same code in random histories.
  */
@@ -36,40 +36,40 @@ static struct engine engine;
 static char root[32];
 static LIST_OF(struct job *) jobs; /* that have yet to run */
 static bool disk_full, disk_hangs;
-static struct errand *active[ORDER_ACTION_MAX]; /* the latest of each action */
+static struct activity *active[ORDER_ACTION_MAX]; /* the latest of each action */
 static unsigned starts, stops, rejections, sweeps, volume_events;
 static int reported[ORDER_ACTION_MAX]; /* the latest outcome of each action, or -1 */
 
 /* ---- Stand-ins ---- */
 
-static void action_start(struct errand *x)
+static void action_start(struct activity *x)
 {
 	starts++;
 	active[x->order.action] = x;
 }
 
-/* A standing errand takes its time to stop. */
-static void action_stop(struct errand *x)
+/* A standing activity takes its time to stop. */
+static void action_stop(struct activity *x)
 {
 	stops++;
-	if (!errand_action_of(x->order.action)->standing || engine.closing)
-		errand_end(x, -ECANCELED, NULL);
+	if (!activity_action_of(x->order.action)->standing || engine.closing)
+		activity_end(x, -ECANCELED, NULL);
 }
 
-static void action_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
+static void action_accept(struct activity *x, struct stream *s, const struct volume_order *theirs)
 {
 }
 
-WRAP(errand_action_of);
-const struct errand_action *wrap_errand_action_of(uint32_t action)
+WRAP(activity_action_of);
+const struct activity_action *wrap_activity_action_of(uint32_t action)
 {
-	static const struct errand_action once = {
+	static const struct activity_action once = {
 		.start = action_start, .stop = action_stop, .durable = true};
-	static const struct errand_action standing = {.start = action_start,
-						      .stop = action_stop,
-						      .accept = action_accept,
-						      .standing = true,
-						      .resumes = true};
+	static const struct activity_action standing = {.start = action_start,
+							.stop = action_stop,
+							.accept = action_accept,
+							.standing = true,
+							.resumes = true};
 
 	return action == ORDER_INSTALL || action == ORDER_RETIRE       ? &once
 	       : action == ORDER_RECEIVE || action == ORDER_HOLD_LEASE ? &standing
@@ -187,7 +187,7 @@ static void a_node_without_orders_has_no_state(void **state)
 	assert_int_equal(access("volumes/.mover", F_OK), -1);
 }
 
-static void only_a_changed_order_restarts_its_errand(void **state)
+static void only_a_changed_order_restarts_its_activity(void **state)
 {
 	struct volume_order o = ORDER(ORDER_RECEIVE, "a1");
 
@@ -197,7 +197,7 @@ static void only_a_changed_order_restarts_its_errand(void **state)
 	o.peer = TEXT("other");
 	ORDERS_SEND(3, o);
 	assert_string_equal(active[ORDER_RECEIVE]->order.peer, "peer");
-	errand_end(active[ORDER_RECEIVE], 0, NULL);
+	activity_end(active[ORDER_RECEIVE], 0, NULL);
 	time_pass(0);
 	assert_int_equal(starts, 2);
 	assert_string_equal(active[ORDER_RECEIVE]->order.peer, "other");
@@ -210,7 +210,7 @@ static void older_orders_are_ignored(void **state)
 	daemon_start();
 	ORDERS_SEND(4, ORDER(ORDER_INSTALL, "a0"));
 	assert_int_equal(starts, 0);
-	assert_null(engine.writers_doubt);
+	assert_null(engine.writers_refusal);
 }
 
 static void installation_send(struct volume_orders orders, const char *id)
@@ -233,7 +233,7 @@ static void a_state_that_has_lost_changes_is_ignored_until_a_take_over(void **st
 			(struct volume_orders){
 				.takeover = i, .version = 5, .sender = 1, .confirmed = true},
 			"a1");
-		assert_null(engine.writers_doubt);
+		assert_null(engine.writers_refusal);
 		orders.takeover = i;
 		installation_send(orders, "a0");
 		assert_string_equal(active[ORDER_INSTALL]->order.id, "a1");
@@ -244,11 +244,11 @@ static void a_state_that_has_lost_changes_is_ignored_until_a_take_over(void **st
 							 .generation = TEXT("next")},
 				  "a0");
 		assert_int_equal(starts, 0);
-		assert_non_null(engine.writers_doubt);
+		assert_non_null(engine.writers_refusal);
 	}
 	engine_mover_orders(&engine, NULL); /* it leaves the swarm */
 	time_pass(0);
-	assert_null(engine.writers_doubt);
+	assert_null(engine.writers_refusal);
 }
 
 static void a_restarted_only_manager_is_obeyed(void **state)
@@ -276,7 +276,7 @@ static void any_damage_to_the_file_is_noticed(void **state)
 		assert_int_equal(
 			file_write_atomic(AT_FDCWD, path, bad, i % 2 ? good.len : i / 2, 0600), 0);
 		daemon_start();
-		assert_non_null(engine.writers_doubt);
+		assert_non_null(engine.writers_refusal);
 	}
 }
 
@@ -289,27 +289,27 @@ static void tasks_wait_for_the_leases_and_retirements_after_the_file_is_lost(voi
 	ORDERS_SEND(2, ORDER(ORDER_RETIRE, "a2"));
 	daemon_kill();
 	daemon_start();
-	assert_non_null(engine.writers_doubt);
+	assert_non_null(engine.writers_refusal);
 	ORDERS_SEND(3, ORDER(ORDER_RETIRE, "a2"), ORDER(ORDER_HOLD_LEASE, "a3"));
-	assert_int_equal(active[ORDER_HOLD_LEASE]->binding, ERRAND_BINDING);
-	errand_end(active[ORDER_RETIRE], 0, NULL);
+	assert_int_equal(active[ORDER_HOLD_LEASE]->binding, ACTIVITY_BINDING);
+	activity_end(active[ORDER_RETIRE], 0, NULL);
 	time_pass(RETRY_MS);
-	assert_non_null(engine.writers_doubt);
-	active[ORDER_HOLD_LEASE]->binding = ERRAND_BOUND;
+	assert_non_null(engine.writers_refusal);
+	active[ORDER_HOLD_LEASE]->binding = ACTIVITY_BOUND;
 	time_pass(RETRY_MS);
-	assert_null(engine.writers_doubt);
+	assert_null(engine.writers_refusal);
 	daemon_kill();
 	daemon_start();
-	assert_null(engine.writers_doubt);
-	assert_int_equal(active[ORDER_HOLD_LEASE]->binding, ERRAND_BOUND);
+	assert_null(engine.writers_refusal);
+	assert_int_equal(active[ORDER_HOLD_LEASE]->binding, ACTIVITY_BOUND);
 }
 
-static void an_errand_waits_for_the_one_that_it_follows(void **state)
+static void an_activity_waits_for_the_one_that_it_follows(void **state)
 {
 	ORDERS_SEND(1, ORDER(ORDER_RECEIVE, "a1"));
 	ORDERS_SEND(2, ORDER(ORDER_INSTALL, "a2"));
 	assert_null(active[ORDER_INSTALL]);
-	errand_end(active[ORDER_RECEIVE], 0, NULL);
+	activity_end(active[ORDER_RECEIVE], 0, NULL);
 	time_pass(0);
 	assert_non_null(active[ORDER_INSTALL]);
 	daemon_kill();
@@ -331,7 +331,7 @@ static void a_result_is_stored_before_it_is_reported(void **state)
 {
 	ORDERS_SEND(1, ORDER(ORDER_INSTALL, "a1"));
 	disk_hangs = true;
-	errand_end(active[ORDER_INSTALL], 0, NULL);
+	activity_end(active[ORDER_INSTALL], 0, NULL);
 	time_pass(RETRY_MS);
 	assert_int_equal(reported[ORDER_INSTALL], -1);
 	disk_hangs = false;
@@ -430,13 +430,13 @@ int main(void)
 #define MOVER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		MOVER_TEST(a_node_without_orders_has_no_state),
-		MOVER_TEST(only_a_changed_order_restarts_its_errand),
+		MOVER_TEST(only_a_changed_order_restarts_its_activity),
 		MOVER_TEST(older_orders_are_ignored),
 		MOVER_TEST(a_state_that_has_lost_changes_is_ignored_until_a_take_over),
 		MOVER_TEST(a_restarted_only_manager_is_obeyed),
 		MOVER_TEST(any_damage_to_the_file_is_noticed),
 		MOVER_TEST(tasks_wait_for_the_leases_and_retirements_after_the_file_is_lost),
-		MOVER_TEST(an_errand_waits_for_the_one_that_it_follows),
+		MOVER_TEST(an_activity_waits_for_the_one_that_it_follows),
 		MOVER_TEST(an_order_that_returns_while_it_stops_resumes_once),
 		MOVER_TEST(a_result_is_stored_before_it_is_reported),
 		MOVER_TEST(a_full_disk_fails_only_an_installation_that_cannot_have_begun),

@@ -34,7 +34,7 @@ static int note(const char *event)
 	return 0;
 }
 
-STUB(errand_copy_dir, char *, (const struct errand *x), xstrdup("/nonexistent"));
+STUB(activity_copy_dir, char *, (const struct activity *x), xstrdup("/nonexistent"));
 STUB(dir_make, int, (const char *path, mode_t mode, struct err *e), 0);
 STUB(dir_remove, int, (int dir, const char *path, struct err *e), note("R"));
 STUB(changes_take, int, (const char *path, struct scan_state *ret, struct err *e), 0);
@@ -89,7 +89,7 @@ static void jobs_run(void)
 static const char *take(const struct pass *passes, bool cancel)
 {
 	static struct engine engine = {.config.data_root = "/data"};
-	struct errand x = {.engine = &engine, .order.pause_ms = 2000};
+	struct activity x = {.engine = &engine, .order.pause_ms = 2000};
 	struct snapshot *s = snapshot_take(&x, taken, NULL);
 
 	script = passes;

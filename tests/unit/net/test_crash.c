@@ -3,7 +3,7 @@
  *
  * A child does the work under ptrace and is killed just before one of the system calls that change
  * state, for each such call in turn. After a sweep and a retry, the kernel's state must be the same
- * as without the crash, with no duplicates and no leftovers.
+ * as without the crash, with no duplicates and nothing stale.
  */
 #include "unit/net/world.h"
 

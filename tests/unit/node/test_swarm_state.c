@@ -26,7 +26,7 @@ int unlinkat(int fd, const char *name, int flags)
 	return -1;
 }
 
-static void leftovers_on_a_read_only_disk_are_not_damage(void **state)
+static void stale_files_on_a_read_only_disk_are_not_damage(void **state)
 {
 	char top[] = "/tmp/shoal-state-XXXXXX";
 	auto_free char *dir = xasprintf("%s/swarm", mkdtemp(top));
@@ -155,7 +155,7 @@ static void after_a_recovery_only_its_managers_can_report_a_removal(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(leftovers_on_a_read_only_disk_are_not_damage),
+		TEST(stale_files_on_a_read_only_disk_are_not_damage),
 		TEST(a_log_that_cannot_be_looked_up_is_not_taken_for_absent),
 		TEST(setting_a_log_aside_resumes_with_its_key),
 		TEST(a_demoted_manager_removes_its_log_once_the_disk_recovers),

@@ -553,7 +553,7 @@ static bool may_leave(void *arg, const char *node)
 static const char *improve(struct world *w)
 {
 	static char text[32];
-	struct sched_move m = {"", ""};
+	struct sched_relocation m = {"", ""};
 	bool found = scheduler_improve(w->s, &w->group, NS_PER_SEC, may_leave, NULL, &m);
 
 	snprintf(text, sizeof text, "%s%s%s", m.from, found ? "-" : "", m.to);

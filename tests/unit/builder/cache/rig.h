@@ -12,7 +12,7 @@ struct rig {
 	struct place place;
 	struct image_store *store;
 	struct build_cache *cache;
-	struct build_lease *lease;
+	struct cache_handle *handle;
 };
 
 static struct rig rig;
@@ -42,14 +42,14 @@ static inline void rig_start(void)
 
 static inline void build_end(void)
 {
-	build_lease_close(TAKE_PTR(rig.lease));
+	cache_handle_close(TAKE_PTR(rig.handle));
 }
 
 /* Ends the current build, if any, and begins another. */
 static inline void build_begin(void)
 {
 	build_end();
-	ok(build_lease_open(rig.cache, &rig.lease, &e));
+	ok(cache_handle_open(rig.cache, &rig.handle, &e));
 }
 
 static inline void rig_stop(void)
@@ -97,7 +97,7 @@ static inline int step_try(const struct build_state *parent, const char *script,
 	auto_workspace w = {0};
 	int root;
 
-	ok(workspace_open(rig.lease, parent, &w, &e));
+	ok(workspace_open(rig.handle, parent, &w, &e));
 	ok(workspace_mount(&w, &root, &e));
 	shell_in(root, script);
 	close(root);
@@ -118,7 +118,7 @@ static inline struct build_state recorded(const char *key, const struct build_st
 {
 	struct build_state state = step(parent, script);
 
-	ok(lease_record(rig.lease, key, &state, key, &e));
+	ok(cache_handle_record(rig.handle, key, &state, key, &e));
 	return state;
 }
 
@@ -127,8 +127,8 @@ static inline struct build_state exported(const struct build_state *state)
 {
 	struct build_state result;
 
-	lease_steps_done(rig.lease);
-	ok(lease_export(rig.lease, state, NULL, &result, &e));
+	cache_handle_steps_done(rig.handle);
+	ok(cache_handle_export(rig.handle, state, NULL, &result, &e));
 	assert_string_equal(result.chain, state->exported);
 	return result;
 }
@@ -138,14 +138,14 @@ static inline void check(const struct build_state *state, const char *script)
 {
 	auto_close int root = -1;
 
-	ok(lease_mount(rig.lease, state, &root, NULL, &e));
+	ok(cache_handle_mount(rig.handle, state, &root, NULL, &e));
 	shell_in(root, script);
 }
 
 static inline bool is_cached(const char *key)
 {
 	struct build_state state;
-	int rc = lease_lookup(rig.lease, key, &state, &e);
+	int rc = cache_handle_lookup(rig.handle, key, &state, &e);
 
 	ok(rc);
 	return rc > 0;

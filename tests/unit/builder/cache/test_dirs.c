@@ -10,7 +10,7 @@ static struct cache_dir *open_with(struct cache_dir_options options)
 	struct cache_dir *dir;
 
 	options.description = options.key;
-	ok(cache_dir_open(rig.lease, &options, NULL, &dir, &e));
+	ok(cache_dir_open(rig.handle, &options, NULL, &dir, &e));
 	return dir;
 }
 
@@ -41,7 +41,7 @@ static bool must_wait(const char *key, enum cache_sharing sharing)
 
 	cancel_init(&cancel);
 	cancel_signal(&cancel);
-	rc = cache_dir_open(rig.lease, &options, &cancel, &dir, &e);
+	rc = cache_dir_open(rig.handle, &options, &cancel, &dir, &e);
 	cache_dir_close(dir, false);
 	cancel_done(&cancel);
 	return rc == -ECANCELED;
@@ -119,7 +119,7 @@ static void a_build_resets_a_directory_once(void **state)
 	assert_int_equal(n_entries(&rig.place, "build-cache/dirs"), 1);
 }
 
-static void a_lease_protects_closed_directories(void **state)
+static void a_handle_protects_closed_directories(void **state)
 {
 	USE(.key = "a");
 	assert_string_equal(pruned((struct build_prune){0}), "");
@@ -164,7 +164,7 @@ int main(void)
 		RIG_TEST(a_temporary_directory_is_removed),
 		RIG_TEST(sharing_modes_decide_about_a_second_user),
 		RIG_TEST(a_build_resets_a_directory_once),
-		RIG_TEST(a_lease_protects_closed_directories),
+		RIG_TEST(a_handle_protects_closed_directories),
 		RIG_TEST(a_crash_drops_what_cannot_be_trusted),
 		RIG_TEST(the_number_of_directories_is_limited),
 	};

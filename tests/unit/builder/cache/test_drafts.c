@@ -22,7 +22,7 @@
 
 static void check_as_step(const struct build_state *state, const char *script)
 {
-	ok(lease_exact_times(rig.lease, state, NULL, &e));
+	ok(cache_handle_exact_times(rig.handle, state, NULL, &e));
 	check(state, script);
 }
 
@@ -56,9 +56,9 @@ static void later_steps_get_the_exact_times_back_also_after_a_restart(void **sta
 	image = exported(&draft);
 	for (int i = 0; i < 2; i++) {
 		rig_restart();
-		assert_int_equal(lease_lookup(rig.lease, "a", &draft, &e), 1);
+		assert_int_equal(cache_handle_lookup(rig.handle, "a", &draft, &e), 1);
 		check_as_step(&draft, HAS_EXACT_TIMES "; test ! -e d/hidden");
-		assert_int_equal(lease_chain(rig.lease, image.chain, &image, &e), 1);
+		assert_int_equal(cache_handle_chain(rig.handle, image.chain, &image, &e), 1);
 		check(&image, HAS_TAR_TIMES "; test $(stat -c %h old) = 1");
 		assert_string_equal(listed("mutable"), "exact exact");
 	}
@@ -78,8 +78,8 @@ static void a_copy_keeps_extended_attributes(void **state)
 
 	assert_int_equal(setxattr(path, "user.a", "12", 2, 0), 0);
 	exported(&draft);
-	ok(lease_exact_times(rig.lease, &draft, NULL, &e));
-	ok(lease_mount(rig.lease, &draft, &root, NULL, &e));
+	ok(cache_handle_exact_times(rig.handle, &draft, NULL, &e));
+	ok(cache_handle_mount(rig.handle, &draft, &root, NULL, &e));
 	fd = openat(root, "a", O_RDONLY | O_CLOEXEC);
 	assert_int_equal(fgetxattr(fd, "user.a", value, sizeof value), 2);
 }
@@ -94,7 +94,7 @@ static void a_deep_state_fits_a_mount(void **state)
 		top = step(&top, "rm -f last; touch -d @7.5 last");
 	exported(&top);
 	check_as_step(&top, HAS_EXACT_TIMES "; test $(stat -c %.1Y last) = 7.5");
-	ok(lease_mount(rig.lease, &top, &root, &layers, &e));
+	ok(cache_handle_mount(rig.handle, &top, &root, &layers, &e));
 	assert_true(layers.n <= LIMIT_IMAGE_LAYERS);
 	strs_done(&layers);
 }
@@ -102,17 +102,17 @@ static void a_deep_state_fits_a_mount(void **state)
 static void an_export_copies_the_files_that_another_build_uses(void **state)
 {
 	struct build_state draft = recorded("a", &empty, FILES), image;
-	struct build_lease *other;
+	struct cache_handle *other;
 	auto_close int root = -1;
 
-	ok(build_lease_open(rig.cache, &other, &e));
-	assert_int_equal(lease_lookup(other, "a", &draft, &e), 1);
-	ok(lease_exact_times(other, &draft, NULL, &e));
-	ok(lease_mount(other, &draft, &root, NULL, &e));
+	ok(cache_handle_open(rig.cache, &other, &e));
+	assert_int_equal(cache_handle_lookup(other, "a", &draft, &e), 1);
+	ok(cache_handle_exact_times(other, &draft, NULL, &e));
+	ok(cache_handle_mount(other, &draft, &root, NULL, &e));
 	image = exported(&draft);
 	check(&image, HAS_TAR_TIMES);
 	shell_in(root, HAS_EXACT_TIMES);
-	build_lease_close(other);
+	cache_handle_close(other);
 }
 
 static void a_step_that_reads_no_times_copies_nothing(void **state)
@@ -130,11 +130,11 @@ static void stacked_drafts_keep_their_times_when_one_is_exported(void **state)
 	struct build_state layer = step(&empty, FILES), first, second, image;
 	struct build_state a = step(&empty, "touch a"), b = step(&empty, "touch b");
 
-	ok(lease_stack(rig.lease, &a, &layer, &first, &e));
+	ok(cache_handle_stack(rig.handle, &a, &layer, &first, &e));
 	check_as_step(&first, HAS_EXACT_TIMES);
 	image = exported(&first);
 	assert_int_equal(inode_of(&image, "same"), inode_of(&layer, "same"));
-	ok(lease_stack(rig.lease, &b, &layer, &second, &e));
+	ok(cache_handle_stack(rig.handle, &b, &layer, &second, &e));
 	check_as_step(&second, HAS_EXACT_TIMES);
 	check_as_step(&layer, HAS_EXACT_TIMES);
 	check(&image, HAS_TAR_TIMES);
@@ -155,7 +155,7 @@ static void a_draft_whose_exported_layer_is_lost_is_built_again(void **state)
 	rig_start();
 	build_begin();
 	assert_false(is_cached("top"));
-	assert_int_equal(lease_lookup(rig.lease, "base", &base, &e), 1);
+	assert_int_equal(cache_handle_lookup(rig.handle, "base", &base, &e), 1);
 	draft = step(&base, "touch -d @1 b");
 	image = exported(&draft);
 	check(&image, "test -e a -a -e b");
@@ -171,8 +171,8 @@ static struct build_state imported(const int64_t *epoch_s)
 	second = exported(&second);
 	first = exported(&first);
 	first.created_ns = 20300 * NS_PER_MS;
-	ok(lease_import(rig.lease, &empty, &first, epoch_s, &state, &e));
-	ok(lease_import(rig.lease, &state, &second, epoch_s, &state, &e));
+	ok(cache_handle_import(rig.handle, &empty, &first, epoch_s, &state, &e));
+	ok(cache_handle_import(rig.handle, &state, &second, epoch_s, &state, &e));
 	assert_string_equal(state.exported, second.chain);
 	check_as_step(&state, "test source -nt program; test $(stat -c %.2Y old) = 5.00");
 	check(&second, "test ! source -nt program");

@@ -17,7 +17,7 @@ static struct build_state base_load(void)
 	struct build_state base;
 
 	load_sample(rig.store, s, "[\"base:1\"]");
-	ok(lease_image(rig.lease, s->id, &base, &e));
+	ok(cache_handle_image(rig.handle, s->id, &base, &e));
 	return base;
 }
 
@@ -46,15 +46,15 @@ static void records_survive_a_restart(void **state)
 
 	recorded("b", &a, "echo 2 >b");
 	step(&a, "echo unrecorded >c");
-	ok(lease_record_text(rig.lease, "none", &empty, "none", "text", &e));
+	ok(cache_handle_record_text(rig.handle, "none", &empty, "none", "text", &e));
 	rig_restart();
 	assert_layers(&rig.place, 2);
-	assert_int_equal(lease_lookup(rig.lease, "a", &found, &e), 1);
+	assert_int_equal(cache_handle_lookup(rig.handle, "a", &found, &e), 1);
 	assert_string_equal(found.chain, a.chain);
 	assert_int_equal(found.created_ns, a.created_ns);
-	assert_int_equal(lease_lookup(rig.lease, "b", &found, &e), 1);
+	assert_int_equal(cache_handle_lookup(rig.handle, "b", &found, &e), 1);
 	check(&found, "test -s a -a -s b");
-	assert_int_equal(lease_lookup_text(rig.lease, "none", &found, &text, &e), 1);
+	assert_int_equal(cache_handle_lookup_text(rig.handle, "none", &found, &text, &e), 1);
 	assert_string_equal(text, "text");
 	assert_false(is_cached("c"));
 	assert_true(exists(&rig.place, "layers/1/disposable"));
@@ -133,8 +133,8 @@ static void a_layer_that_is_released_and_recorded_again_is_kept(void **state)
 	pthread_mutex_lock(&rig.cache->maintenance);
 	a = step(&empty, "touch a");
 	build_begin();
-	assert_int_equal(lease_chain(rig.lease, a.chain, &a, &e), 1);
-	ok(lease_record(rig.lease, "a", &a, "a", &e));
+	assert_int_equal(cache_handle_chain(rig.handle, a.chain, &a, &e), 1);
+	ok(cache_handle_record(rig.handle, "a", &a, "a", &e));
 	cache_persist(rig.cache);
 	cache_collect(rig.cache);
 	pthread_mutex_unlock(&rig.cache->maintenance);
@@ -149,11 +149,11 @@ static void a_prune_deletes_layers_in_batches(void **state)
 		auto_workspace w = {0};
 		struct build_state top;
 
-		ok(workspace_open(rig.lease, &empty, &w, &e));
+		ok(workspace_open(rig.handle, &empty, &w, &e));
 		path = xasprintf("%s/%s", w.upper, key);
 		assert_int_equal(mknod(path, S_IFREG | 0600, 0), 0);
 		ok(workspace_commit(&w, NULL, NULL, &top, &e));
-		ok(lease_record(rig.lease, key, &top, key, &e));
+		ok(cache_handle_record(rig.handle, key, &top, key, &e));
 	}
 	build_end();
 	pruned((struct build_prune){0});
@@ -282,12 +282,12 @@ static void a_slow_filter_fails_and_removes_nothing(void **state)
 
 static void the_least_recently_used_entries_are_evicted(void **state)
 {
-	struct build_lease *running;
+	struct cache_handle *running;
 	struct build_state held;
 
 	four_entries();
-	ok(build_lease_open(rig.cache, &running, &e));
-	assert_int_equal(lease_lookup(running, "b", &held, &e), 1);
+	ok(cache_handle_open(rig.cache, &running, &e));
+	assert_int_equal(cache_handle_lookup(running, "b", &held, &e), 1);
 	build_begin();
 	assert_true(is_cached("c"));
 	build_cache_limit(rig.cache, 2000);
@@ -297,7 +297,7 @@ static void the_least_recently_used_entries_are_evicted(void **state)
 	build_begin();
 	build_end();
 	wait_until(strcmp(listed(NULL), "b") == 0);
-	build_lease_close(running);
+	cache_handle_close(running);
 	wait_until(n_entries(&rig.place, "layers") == 1);
 }
 
@@ -311,7 +311,7 @@ static void records_and_descriptions_are_limited(void **state)
 	for (int i = 0; i <= LIMIT_BUILD_CACHE_RECORDS; i++) {
 		auto_free char *key = xasprintf("%d", i);
 
-		ok(lease_record(rig.lease, key, &empty, i ? "" : text, &e));
+		ok(cache_handle_record(rig.handle, key, &empty, i ? "" : text, &e));
 	}
 	assert_true(is_cached("0"));
 	ok(cache_evict(rig.cache, &e));

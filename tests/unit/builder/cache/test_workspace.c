@@ -54,8 +54,8 @@ static void assert_round_trip(const struct build_state *draft)
 	struct ingest_blob blob = {.fd = tar};
 	struct layer_unpacked result;
 
-	ok(lease_diff_ids(rig.lease, state, &ids, &e));
-	ok(lease_mount(rig.lease, state, &root, &layers, &e));
+	ok(cache_handle_diff_ids(rig.handle, state, &ids, &e));
+	ok(cache_handle_mount(rig.handle, state, &root, &layers, &e));
 	lowers = (struct strs){layers.v + 1, layers.n - 1};
 	blob.digest = ids.v[ids.n - 1];
 	ok(layer_write(layer, blob.digest, tar, &e));
@@ -103,7 +103,7 @@ static void sockets_and_foreign_attributes_are_removed(void **state)
 	int root, fd;
 	char value[8];
 
-	ok(workspace_open(rig.lease, &base, &w, &e));
+	ok(workspace_open(rig.handle, &base, &w, &e));
 	ok(workspace_mount(&w, &root, &e));
 	close(root);
 	ok(workspace_mount(&w, &root, &e)); /* a second mount must work too */
@@ -118,7 +118,7 @@ static void sockets_and_foreign_attributes_are_removed(void **state)
 	ok(workspace_commit(&w, NULL, NULL, &top, &e));
 	assert_round_trip(&top);
 	check(&top, "test \"$(find . -mindepth 1 | sort | xargs)\" = './dir ./file'");
-	ok(lease_mount(rig.lease, &top, &root, NULL, &e));
+	ok(cache_handle_mount(rig.handle, &top, &root, NULL, &e));
 	fd = openat(root, "file", O_RDONLY | O_CLOEXEC);
 	assert_int_equal(fgetxattr(fd, "user.a", value, sizeof value), 1);
 	assert_int_equal(fgetxattr(fd, "trusted.c", value, sizeof value), -1);
@@ -171,7 +171,7 @@ static int commit_long_paths(size_t bytes, bool linked)
 	char name[NAME + 1];
 	int dir;
 
-	ok(workspace_open(rig.lease, &empty, &w, &e));
+	ok(workspace_open(rig.handle, &empty, &w, &e));
 	dir = open(w.upper, O_RDONLY | O_CLOEXEC);
 	(void)snprintf(name, sizeof name, "%0*d", NAME, 0);
 	for (int i = 0; i < DEPTH; i++) {
@@ -210,7 +210,7 @@ static void an_upper_directory_that_is_not_self_contained_is_refused(void **stat
 		auto_free char *path = NULL;
 		struct build_state top;
 
-		ok(workspace_open(rig.lease, &empty, &w, &e));
+		ok(workspace_open(rig.handle, &empty, &w, &e));
 		path = xasprintf("%s/file", w.upper);
 		assert_int_equal(mknod(path, S_IFREG | 0600, 0), 0);
 		assert_int_equal(setxattr(path, names[i], "", 0, 0), 0);
@@ -225,7 +225,7 @@ static void a_commit_can_be_cancelled(void **state)
 	struct cancel cancel;
 	int root;
 
-	ok(workspace_open(rig.lease, &empty, &w, &e));
+	ok(workspace_open(rig.handle, &empty, &w, &e));
 	ok(workspace_mount(&w, &root, &e));
 	shell_in(root, "truncate -s 500G big");
 	close(root);
@@ -242,19 +242,19 @@ static void stacking_keeps_the_diff_id_up_to_the_layer_limit(void **state)
 	auto_close int tar = bytes_fd("", 0), layer = -1;
 	struct strs ids = {0};
 
-	ok(lease_stack(rig.lease, &base, &top, &stacked, &e));
-	ok(lease_stack(rig.lease, &base, &top, &again, &e));
+	ok(cache_handle_stack(rig.handle, &base, &top, &stacked, &e));
+	ok(cache_handle_stack(rig.handle, &base, &top, &again, &e));
 	assert_int_equal(again.layer, stacked.layer);
 	check(&stacked, "test \"$(ls d | xargs)\" = 'a b'");
-	ok(lease_diff_ids(rig.lease, &stacked, &ids, &e));
+	ok(cache_handle_diff_ids(rig.handle, &stacked, &ids, &e));
 	assert_string_equal(ids.v[1], top.exported);
 	layer = openat(rig.place.fd, "layers/3", O_RDONLY | O_CLOEXEC);
 	ok(layer_write(layer, top.exported, tar, &e));
 	strs_done(&ids);
-	ok(lease_stack(rig.lease, &base, &empty, &again, &e));
+	ok(cache_handle_stack(rig.handle, &base, &empty, &again, &e));
 	assert_string_equal(again.chain, base.chain);
 	for (int n = 2; n < LIMIT_IMAGE_LAYERS; n++)
-		ok(lease_stack(rig.lease, &stacked, &top, &stacked, &e));
+		ok(cache_handle_stack(rig.handle, &stacked, &top, &stacked, &e));
 	check(&stacked, "test -e d/a");
 	ok(step_try(&stacked, ":", NULL, &again));
 	assert_int_equal(step_try(&stacked, "touch more", NULL, &again), -EMSGSIZE);
@@ -268,14 +268,14 @@ static void squashing_keeps_what_is_visible(void **state)
 	struct strs ids = {0};
 
 	top = step(&top, "mkdir a; touch a/2 b/2; ln a/2 a/3; rm temporary; chmod 700 c");
-	lease_steps_done(rig.lease);
-	ok(lease_squash(rig.lease, &base, &top, &squashed, &e));
-	ok(lease_diff_ids(rig.lease, &squashed, &ids, &e));
+	cache_handle_steps_done(rig.handle);
+	ok(cache_handle_squash(rig.handle, &base, &top, &squashed, &e));
+	ok(cache_handle_diff_ids(rig.handle, &squashed, &ids, &e));
 	assert_int_equal(ids.n, 2);
 	strs_done(&ids);
 	check(&squashed, "test \"$(find * | sort | xargs)\" = 'a a/2 a/3 b b/2 c c/1 c/2'; "
 			 "test a/2 -ef a/3; test $(stat -c %a c) = 700");
-	ok(lease_record(rig.lease, "key", &squashed, "", &e));
+	ok(cache_handle_record(rig.handle, "key", &squashed, "", &e));
 	build_begin(); /* the files are no longer linked into the unsquashed layers */
 	wait_until(n_entries(&rig.place, "layers") == 3 && n_entries(&rig.place, "trash") == 0);
 	assert_true(is_cached("key"));

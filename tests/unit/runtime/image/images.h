@@ -207,7 +207,7 @@ static inline struct image_store *store_ok(const struct place *p)
 	return store;
 }
 
-/* Asserts that the store has `n` layers besides the empty one, and no leftovers. */
+/* Asserts that the store has `n` layers besides the empty one, and no stale files. */
 static inline void assert_layers(const struct place *p, int n)
 {
 	assert_int_equal(n_entries(p, "layers"), n + 1);

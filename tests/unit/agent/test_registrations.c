@@ -1,27 +1,28 @@
 /*
- * Tests of address leases for standalone containers in overlay networks.
+ * Tests of address registrations for standalone containers in overlay networks.
  *
- * The test plays managers that lose requests, do not respond, or are too old to support leases.
+ * The test plays managers that lose requests, do not respond, or are too old to support
+ * registrations.
  */
 #include "unit/agent/networks_rig.h"
 
-#include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_registration.h"
 #include "base/limits/network/network.h"
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 
-static struct lease_requests asked;
+static struct registration_requests asked;
 static uv_timer_t awake; /* keeps the loop alive, which the network module's timers do not */
 
-static void on_ask(void *arg, const struct lease_requests *w)
+static void on_ask(void *arg, const struct registration_requests *w)
 {
-	table_done(&lease_requests_table, &asked);
-	table_copy(&lease_requests_table, &asked, w);
+	table_done(&registration_requests_table, &asked);
+	table_copy(&registration_requests_table, &asked, w);
 }
 
 static void request_wait(void)
 {
-	table_done(&lease_requests_table, &asked);
+	table_done(&registration_requests_table, &asked);
 	while (!asked.sequence)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 }
@@ -30,13 +31,13 @@ static void on_awake(uv_timer_t *timer)
 {
 }
 
-static struct engine *node_new(const char *name, enum lease_session state)
+static struct engine *node_new(const char *name, enum registration_session state)
 {
 	struct engine *e = rig_new(name, "shoal0");
 
 	rig_open(e);
-	engine_leases_attach(e, on_ask, NULL);
-	engine_leases_session(e, state);
+	engine_registrations_attach(e, on_ask, NULL);
+	engine_registrations_session(e, state);
 	rig_check(e, rig_container(e, name, "over"));
 	(void)uv_timer_init(&rig_loop, &awake);
 	(void)uv_timer_start(&awake, on_awake, 100, 100);
@@ -48,7 +49,7 @@ static void node_free(struct engine *e)
 	uv_close((uv_handle_t *)&awake, NULL);
 	rig_close(e);
 	rig_free(e);
-	table_done(&lease_requests_table, &asked);
+	table_done(&registration_requests_table, &asked);
 }
 
 static void grant(struct engine *e)
@@ -57,21 +58,21 @@ static void grant(struct engine *e)
 		.o.id = xstrdup(NET),
 		.vni = 4097,
 		.spec = {.name = xstrdup("over"), .attachable = true, .internal = true}};
-	struct lease_list list = {.sequence = asked.sequence};
-	struct lease *l = LIST_ADD(&list.all);
+	struct registration_list list = {.sequence = asked.sequence};
+	struct registration *l = LIST_ADD(&list.all);
 
-	table_copy(&lease_request_table, &l->request, &asked.all.v[0]);
+	table_copy(&registration_request_table, &l->request, &asked.all.v[0]);
 	l->network = xstrdup(NET);
 	strs_add(&l->addresses, "10.0.9.7/24");
 	engine_overlay_set(e, &n);
-	engine_leases_update(e, &list);
-	table_done(&lease_list_table, &list);
+	engine_registrations_update(e, &list);
+	table_done(&registration_list_table, &list);
 	table_done(&network_table, &n);
 }
 
 static void what_the_managers_lose_is_asked_for_again(void **state)
 {
-	struct engine *e = node_new("lose", LEASE_SESSION_OPEN);
+	struct engine *e = node_new("lose", REGISTRATION_SESSION_OPEN);
 	struct answer a = {0};
 	uint64_t began;
 
@@ -81,32 +82,32 @@ static void what_the_managers_lose_is_asked_for_again(void **state)
 	grant(e);
 	rig_wait(&a);
 	assert_ok(a.status, &a.err);
-	engine_leases_update(e, &(struct lease_list){.sequence = asked.sequence});
+	engine_registrations_update(e, &(struct registration_list){.sequence = asked.sequence});
 	request_wait();
 	assert_string_equal(asked.all.v[0].network, NET);
 	assert_string_equal(asked.all.v[0].addresses.v[0], "10.0.9.7");
 
 	began = uv_now(&rig_loop);
 	assert_ok(rig_release(e, e->containers[0], &a), &a.err);
-	assert_true(uv_now(&rig_loop) - began >= LIMIT_LEASE_RETURN_MS);
+	assert_true(uv_now(&rig_loop) - began >= LIMIT_REGISTRATION_RETURN_MS);
 	assert_int_equal(asked.all.n, 0);
 	node_free(e);
 }
 
 static void a_start_gives_up_on_silent_managers(void **state)
 {
-	struct engine *e = node_new("silent", LEASE_SESSION_NONE);
+	struct engine *e = node_new("silent", REGISTRATION_SESSION_NONE);
 	uint64_t began = uv_now(&rig_loop);
 	struct answer a;
 
 	assert_int_equal(rig_prepare(e, e->containers[0], &a), -EAGAIN);
-	assert_true(uv_now(&rig_loop) - began >= LIMIT_LEASE_TAKE_MS);
+	assert_true(uv_now(&rig_loop) - began >= LIMIT_REGISTRATION_TAKE_MS);
 	node_free(e);
 }
 
 static void older_managers_are_not_waited_for(void **state)
 {
-	struct engine *e = node_new("old", LEASE_SESSION_TOO_OLD);
+	struct engine *e = node_new("old", REGISTRATION_SESSION_TOO_OLD);
 	struct answer a;
 
 	assert_int_equal(rig_prepare(e, e->containers[0], &a), -ENOENT);

@@ -1,7 +1,7 @@
 /*
- * The state machine for moving a task to another node.
+ * The state machine for relocating a task to another node.
  */
-#include "manager/controller/move.h"
+#include "manager/controller/relocation.h"
 
 #include <string.h>
 
@@ -16,32 +16,33 @@
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
 
-/* Moves follow the update settings, except that unlimited parallelism becomes the default of 1. */
-void move_rules_of(const struct service *svc, struct move_rules *ret)
+/* Uses the update settings, except that unlimited parallelism becomes the default of 1. */
+void relocation_rules_of(const struct service *svc, struct relocation_rules *ret)
 {
 	struct update_rules update;
 	struct restart_rules restart;
 
 	update_rules_of(svc->spec.update, &update);
 	restart_rules_of(&svc->spec.task, &restart);
-	*ret = (struct move_rules){
+	*ret = (struct relocation_rules){
 		.parallelism = update.parallelism == UINT64_MAX ? 1 : update.parallelism,
 		.delay = update.delay,
 		.monitor = update.monitor,
 		.again = MAX_OF(update.delay, restart.delay)};
 	ret->deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
 	if (!ret->deadline)
-		ret->deadline = LIMIT_MOVE_WAIT_MS * NS_PER_MS;
+		ret->deadline = LIMIT_RELOCATION_WAIT_MS * NS_PER_MS;
 }
 
-bool move_is_unsettled(const struct task *t)
+bool relocation_is_unsettled(const struct task *t)
 {
-	return t->move && t->move->of && !t->move->up && !t->move->failed && task_is_wanted(t);
+	return t->relocation && t->relocation->of && !t->relocation->up && !t->relocation->failed &&
+	       task_is_wanted(t);
 }
 
-bool move_is_starting(const struct task *t)
+bool relocation_is_starting(const struct task *t)
 {
-	return t && move_is_unsettled(t) && task_is_live(t);
+	return t && relocation_is_unsettled(t) && task_is_live(t);
 }
 
 static bool has_failed(const struct task *t)
@@ -49,49 +50,51 @@ static bool has_failed(const struct task *t)
 	return task_state_final(t->status.state) && t->status.state != TASK_SHUTDOWN;
 }
 
-/* Returns true if a rebalance move is blocked because scheduling or allocation failed. */
-static bool move_is_blocked(const struct task *t)
+/* Returns true if a rebalance relocation is blocked because scheduling or allocation failed. */
+static bool relocation_is_blocked(const struct task *t)
 {
-	return t->move->run && t->status.state < TASK_ASSIGNED && str_is_set(t->status.err);
+	return t->relocation->run && t->status.state < TASK_ASSIGNED && str_is_set(t->status.err);
 }
 
-static enum move_state starting_move_evaluate(const struct controller_step *step,
-					      const struct move_rules *rules, const struct task *t,
-					      int64_t *ret_until)
+static enum relocation_state starting_relocation_evaluate(const struct controller_step *step,
+							  const struct relocation_rules *rules,
+							  const struct task *t, int64_t *ret_until)
 {
 	if (has_failed(t))
-		return MOVE_FAILED;
+		return RELOCATION_FAILED;
 	if (!task_is_wanted(t))
-		return t->node && !controller_task_node_up(step->store, t) ? MOVE_FAILED
-									   : MOVE_DROPPED;
+		return t->node && !controller_task_node_up(step->store, t) ? RELOCATION_FAILED
+									   : RELOCATION_DROPPED;
 	if (task_is_ready(t))
-		return MOVE_RUNS;
+		return RELOCATION_RUNS;
 	*ret_until = time_after(step->gap, task_start_ns(t), rules->deadline);
-	return step->now_ns >= *ret_until || move_is_blocked(t) ? MOVE_FAILED : MOVE_STARTING;
+	return step->now_ns >= *ret_until || relocation_is_blocked(t) ? RELOCATION_FAILED
+								      : RELOCATION_STARTING;
 }
 
-enum move_state move_evaluate(const struct controller_step *step, const struct move_rules *rules,
-			      const struct task *t, int64_t *ret_until)
+enum relocation_state relocation_evaluate(const struct controller_step *step,
+					  const struct relocation_rules *rules,
+					  const struct task *t, int64_t *ret_until)
 {
-	const struct move_mark *m = t ? t->move : NULL;
+	const struct relocation_mark *m = t ? t->relocation : NULL;
 	int64_t now_ns = step->now_ns;
 
 	*ret_until = INT64_MAX;
 	if (!m || !m->of || t->desired == TASK_REMOVE)
-		return MOVE_OVER;
+		return RELOCATION_OVER;
 	if (!m->up && !m->failed)
-		return starting_move_evaluate(step, rules, t, ret_until);
+		return starting_relocation_evaluate(step, rules, t, ret_until);
 	if (m->failed) {
 		*ret_until = m->failed + rules->again;
-		return now_ns < *ret_until ? MOVE_DELAYED : MOVE_OVER;
+		return now_ns < *ret_until ? RELOCATION_DELAYED : RELOCATION_OVER;
 	}
 	if (has_failed(t) && task_ended_ns(t) - m->up < rules->monitor)
-		return MOVE_FAILED;
+		return RELOCATION_FAILED;
 	*ret_until = m->up + rules->delay;
 	if (now_ns < *ret_until)
-		return MOVE_DELAYED;
+		return RELOCATION_DELAYED;
 	*ret_until = m->up + rules->monitor;
-	return now_ns < *ret_until && !has_failed(t) ? MOVE_MONITORED : MOVE_OVER;
+	return now_ns < *ret_until && !has_failed(t) ? RELOCATION_MONITORED : RELOCATION_OVER;
 }
 
 /*
@@ -114,8 +117,8 @@ static bool drain_starts_first(const struct store *s, const struct service *svc,
 	return store_node(s, t->node)->drain_starts_first && task_has_frontend(svc, t);
 }
 
-const struct template *move_good_template(const struct store *s, const struct service *svc,
-					  const struct task *old)
+const struct template *relocation_good_template(const struct store *s, const struct service *svc,
+						const struct task *old)
 {
 	const struct template *good = service_good_find(s, svc);
 
@@ -125,18 +128,18 @@ const struct template *move_good_template(const struct store *s, const struct se
 		       : NULL;
 }
 
-void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
-		uint64_t run, const char *node)
+void relocation_begin(struct controller_step *step, const struct service *svc,
+		      const struct task *old, uint64_t run, const char *node)
 {
-	const struct template *good = move_good_template(step->store, svc, old);
+	const struct template *good = relocation_good_template(step->store, svc, old);
 	bool held = !run && !drain_starts_first(step->store, svc, old);
 	const struct template *older = controller_successor_find(step->store, svc, old, false);
 	struct task *made = controller_task_new_at(step, svc, old, older ? older : good,
 						   held ? TASK_READY : TASK_RUNNING);
 
-	made->move = xcalloc(1, sizeof *made->move);
-	made->move->run = run;
-	made->move->of = xstrdup(old->o.id);
+	made->relocation = xcalloc(1, sizeof *made->relocation);
+	made->relocation->run = run;
+	made->relocation->of = xstrdup(old->o.id);
 	str_set(&made->node, node);
 	if (old->template_version == made->template_version)
 		made->restarts = old->restarts;
@@ -148,49 +151,50 @@ void move_begin(struct controller_step *step, const struct service *svc, const s
 		     str_or_empty(node));
 }
 
-void move_settle(struct controller_step *step, const struct task *cur)
+void relocation_settle(struct controller_step *step, const struct task *cur)
 {
-	const struct task *old = store_task(step->store, cur->move->of);
+	const struct task *old = store_task(step->store, cur->relocation->of);
 	struct task *edit = object_clone(&cur->o);
 
 	if (old && task_is_wanted(old))
 		controller_task_desire(step, old, TASK_SHUTDOWN);
-	edit->move->up = step->now_ns;
+	edit->relocation->up = step->now_ns;
 	if (cur->desired == TASK_READY)
 		edit->not_before = step->now_ns;
 	changes_update(step->out, &cur->o, &edit->o, step->now_ns);
-	decision_log(step, &cur->o, "has replaced %s", cur->move->of);
+	decision_log(step, &cur->o, "has replaced %s", cur->relocation->of);
 }
 
-void move_give_up(struct controller_step *step, const struct task *cur)
+void relocation_give_up(struct controller_step *step, const struct task *cur)
 {
 	struct task *edit = object_clone(&cur->o);
 
 	decision_log(step, &cur->o, "cannot replace %s: its state is %s",
-		     str_or_empty(cur->move->of), task_state_name(cur->status.state));
-	edit->move->failed = step->now_ns;
+		     str_or_empty(cur->relocation->of), task_state_name(cur->status.state));
+	edit->relocation->failed = step->now_ns;
 	/* If it failed after coming up, the restart supervisor handles it like any failed task. */
-	if (task_is_wanted(cur) && !cur->move->up)
+	if (task_is_wanted(cur) && !cur->relocation->up)
 		edit->desired = TASK_SHUTDOWN;
 	changes_update(step->out, &cur->o, &edit->o, step->now_ns);
 }
 
-bool move_drains(const struct store *s, const struct service *svc, const struct task *t)
+bool relocation_drains(const struct store *s, const struct service *svc, const struct task *t)
 {
 	const struct node *n = t->node ? store_node(s, t->node) : NULL;
 	struct restart_rules rules;
 
 	if (!svc->spec.mode.replicated || !n || n->status.state != NODE_READY ||
 	    n->spec.availability != AVAILABILITY_DRAIN || t->status.state != TASK_RUNNING ||
-	    t->desired != TASK_RUNNING || (t->move && t->move->tries >= LIMIT_MOVE_FAILURES))
+	    t->desired != TASK_RUNNING ||
+	    (t->relocation && t->relocation->tries >= LIMIT_RELOCATION_FAILURES))
 		return false;
 	controller_restart_rules(s, svc, t, &rules);
 	return drain_starts_first(s, svc, t) ||
 	       (rules.condition != RESTART_NONE && successors_may_be_held(s));
 }
 
-bool move_is_unschedulable(const struct controller_step *step, const struct task *cur,
-			   int64_t *ret_due)
+bool relocation_is_unschedulable(const struct controller_step *step, const struct task *cur,
+				 int64_t *ret_due)
 {
 	bool now = cur->status.state < TASK_ASSIGNED && str_is_set(cur->status.err);
 	int64_t wait_ms = task_replaces(cur) ? LIMIT_DRAIN_HOLD_MS : LIMIT_DRAIN_WAIT_MS;
@@ -199,21 +203,21 @@ bool move_is_unschedulable(const struct controller_step *step, const struct task
 	return step->now_ns >= *ret_due;
 }
 
-void move_count_failure(struct controller_step *step, const struct task *cur,
-			const struct task *old)
+void relocation_count_failure(struct controller_step *step, const struct task *cur,
+			      const struct task *old)
 {
 	const struct service *svc = store_service(step->store, old->service);
 	struct task *edit = object_clone(&old->o);
 
-	move_give_up(step, cur);
-	if (!edit->move)
-		edit->move = xcalloc(1, sizeof *edit->move);
-	edit->move->tries++;
+	relocation_give_up(step, cur);
+	if (!edit->relocation)
+		edit->relocation = xcalloc(1, sizeof *edit->relocation);
+	edit->relocation->tries++;
 	/* The drain has already waited for the update's own replacement. A lost node is no failure.
 	 */
 	if (update_is_in_progress(svc->update_status) && !service_canary(svc) &&
 	    !service_is_held(svc) && cur->template_version != svc->template_version &&
 	    (!cur->node || controller_task_node_up(step->store, cur)))
-		edit->move->tries = LIMIT_MOVE_FAILURES;
+		edit->relocation->tries = LIMIT_RELOCATION_FAILURES;
 	changes_update(step->out, &old->o, &edit->o, step->now_ns);
 }

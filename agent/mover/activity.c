@@ -1,5 +1,5 @@
 /*
- * What actions can do with their errands. See errand.h.
+ * What actions can do with their activities. See activity.h.
  */
 #include <assert.h>
 
@@ -19,32 +19,32 @@ void mover_wake(struct mover_state *m, uint64_t ms)
 		(void)uv_timer_start(t, m->step, ms, 0);
 }
 
-bool errand_is_stopping(const struct errand *x)
+bool activity_is_stopping(const struct activity *x)
 {
-	return x->phase == ERRAND_STOPPING || x->phase == ERRAND_WITHDRAWING;
+	return x->phase == ACTIVITY_STOPPING || x->phase == ACTIVITY_WITHDRAWING;
 }
 
-bool errand_is_withdrawn(const struct errand *x)
+bool activity_is_withdrawn(const struct activity *x)
 {
-	return x->phase == ERRAND_WITHDRAWING || x->phase == ERRAND_WITHDRAWN ||
-	       x->phase == ERRAND_OBSOLETE;
+	return x->phase == ACTIVITY_WITHDRAWING || x->phase == ACTIVITY_WITHDRAWN ||
+	       x->phase == ACTIVITY_OBSOLETE;
 }
 
-bool errand_is_unfinished(const struct errand *x)
+bool activity_is_unfinished(const struct activity *x)
 {
-	return !errand_is_withdrawn(x) && x->phase != ERRAND_ENDED;
+	return !activity_is_withdrawn(x) && x->phase != ACTIVITY_ENDED;
 }
 
-void errand_advance(struct errand *x, enum errand_event event)
+void activity_advance(struct activity *x, enum activity_event event)
 {
 	struct mover_state *m = x->engine->mover->state;
 
-	m->stopping -= errand_is_stopping(x);
-	errand_phase_apply(&x->phase, event);
-	m->stopping += errand_is_stopping(x);
+	m->stopping -= activity_is_stopping(x);
+	activity_phase_apply(&x->phase, event);
+	m->stopping += activity_is_stopping(x);
 }
 
-void errand_save(struct errand *x)
+void activity_save(struct activity *x)
 {
 	struct mover_state *m = x->engine->mover->state;
 
@@ -52,19 +52,19 @@ void errand_save(struct errand *x)
 	mover_wake(m, 0);
 }
 
-bool errand_is_saved(const struct errand *x)
+bool activity_is_saved(const struct activity *x)
 {
 	return x->engine->mover->state->save_phase == SAVE_DONE;
 }
 
-const struct err *errand_save_error(const struct errand *x)
+const struct err *activity_save_error(const struct activity *x)
 {
 	const struct mover_state *m = x->engine->mover->state;
 
 	return m->save_phase == SAVE_FAILED ? &m->save.err : NULL;
 }
 
-void errand_report(struct errand *x)
+void activity_report(struct activity *x)
 {
 	struct mover_state *m = x->engine->mover->state;
 
@@ -75,7 +75,7 @@ void errand_report(struct errand *x)
 	mover_wake(m, 0);
 }
 
-void errand_set(struct errand *x, enum volume_outcome outcome, const struct err *e)
+void activity_set(struct activity *x, enum volume_outcome outcome, const struct err *e)
 {
 	const char *error = e && e->code ? err_text(e) : NULL;
 
@@ -86,35 +86,36 @@ void errand_set(struct errand *x, enum volume_outcome outcome, const struct err 
 			 (unsigned long long)x->order.slot, str_or_empty(error));
 	x->result.outcome = outcome;
 	str_set(&x->result.error, error);
-	errand_report(x);
+	activity_report(x);
 }
 
-void errand_end(struct errand *x, int status, const struct err *e)
+void activity_end(struct activity *x, int status, const struct err *e)
 {
 	struct mover_state *m = x->engine->mover->state;
 
-	assert(x->phase == ERRAND_ACTIVE || errand_is_stopping(x));
-	if (errand_is_stopping(x) && (status < 0 || errand_action_of(x->order.action)->standing)) {
-		errand_advance(x, ERRAND_ON_STOPPED);
+	assert(x->phase == ACTIVITY_ACTIVE || activity_is_stopping(x));
+	if (activity_is_stopping(x) &&
+	    (status < 0 || activity_action_of(x->order.action)->standing)) {
+		activity_advance(x, ACTIVITY_ON_STOPPED);
 	} else {
-		errand_advance(x, ERRAND_ON_RESULT);
-		errand_save(x);
-		errand_set(x, status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED,
-			   status == 0    ? NULL
-			   : e && e->code ? e
-					  : &(struct err){.code = status});
+		activity_advance(x, ACTIVITY_ON_RESULT);
+		activity_save(x);
+		activity_set(x, status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED,
+			     status == 0    ? NULL
+			     : e && e->code ? e
+					    : &(struct err){.code = status});
 	}
 	x->state = NULL;
 	mover_wake(m, 0);
 	engine_release(x->engine);
 }
 
-char *errand_copy_dir(const struct errand *x)
+char *activity_copy_dir(const struct activity *x)
 {
 	return xasprintf("%s/%s", x->engine->mover->state->dir, x->order.copy);
 }
 
-bool errand_is_for(const struct errand *x, const struct container *c)
+bool activity_is_for(const struct activity *x, const struct container *c)
 {
 	const struct strmap *labels = &c->config.labels;
 	auto_free char *prefix =
@@ -124,25 +125,26 @@ bool errand_is_for(const struct errand *x, const struct container *c)
 	       str_has_prefix(str_or_empty(strmap_get(labels, LABEL_TASK_NAME)), prefix);
 }
 
-bool errand_is_for_group(const struct errand *x, const struct container *c)
+bool activity_is_for_group(const struct activity *x, const struct container *c)
 {
 	const char *service = strmap_get(&c->config.labels, LABEL_SERVICE_ID);
 
-	return errand_is_for(x, c) || (c->task && service && strs_has(&x->order.members, service));
+	return activity_is_for(x, c) ||
+	       (c->task && service && strs_has(&x->order.members, service));
 }
 
-const struct volume_orders *errand_context(const struct errand *x)
+const struct volume_orders *activity_context(const struct activity *x)
 {
 	return &x->engine->mover->state->context;
 }
 
-const struct engine_mover_link *errand_link(const struct errand *x)
+const struct engine_mover_link *activity_link(const struct activity *x)
 {
 	return x->engine->mover->link.hub ? &x->engine->mover->link : NULL;
 }
 
-int errand_connect(struct errand *x, const struct stream_ops *ops, void *data, struct stream **ret,
-		   struct err *e)
+int activity_connect(struct activity *x, const struct stream_ops *ops, void *data,
+		     struct stream **ret, struct err *e)
 {
 	const struct stream_target to = {.address = str_or_empty(x->order.peer_addr),
 					 .purpose = STREAM_VOLUME,
@@ -150,10 +152,10 @@ int errand_connect(struct errand *x, const struct stream_ops *ops, void *data, s
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 	int rc;
 
-	if (!errand_link(x))
+	if (!activity_link(x))
 		return err_set(e, -ENOTCONN, "this node is not connected to its swarm");
-	rc = stream_connect(errand_link(x)->hub, &to, ops, data, ret, e);
+	rc = stream_connect(activity_link(x)->hub, &to, ops, data, ret, e);
 	if (rc == 0 && tlv_write(&volume_order_table, &x->order, &bytes) == 0)
-		(void)stream_send_copy(*ret, ERRAND_FRAME_ORDER, bytes.p, bytes.len);
+		(void)stream_send_copy(*ret, ACTIVITY_FRAME_ORDER, bytes.p, bytes.len);
 	return rc;
 }

@@ -1,19 +1,19 @@
 /*
- * Tests of CONTROL_NODE_LEASES: ownership, limits and the required feature level.
+ * Tests of CONTROL_NODE_REGISTRATIONS: ownership, limits and the required feature level.
  */
 #include "base/limits/network/network.h"
 #include "unit/manager/control_rig.h"
 
 static int request(struct store *s, const char *node, const char *network, unsigned n)
 {
-	struct control_request r = {.op = CONTROL_NODE_LEASES, .id = xstrdup(node)};
+	struct control_request r = {.op = CONTROL_NODE_REGISTRATIONS, .id = xstrdup(node)};
 	int rc;
 
 	for (unsigned i = 0; i < n; i++)
 		*LIST_ADD(&r.requests.all) =
-			(struct lease_request){.endpoint = xasprintf("%064u", i),
-					       .network = xstrdup(network),
-					       .name = xstrdup("single")};
+			(struct registration_request){.endpoint = xasprintf("%064u", i),
+						      .network = xstrdup(network),
+						      .name = xstrdup("single")};
 	rc = ask(s, &r, NULL);
 	table_done(&control_request_table, &r);
 	return rc;
@@ -39,32 +39,32 @@ static struct store *with_overlay(uint32_t level)
 	return s;
 }
 
-static const struct lease *lease_first(const struct store *s, const char *node)
+static const struct registration *registration_first(const struct store *s, const char *node)
 {
 	struct store_walk w;
 
-	store_walk_node_leases(&w, s, node);
+	store_walk_node_registrations(&w, s, node);
 	return store_walk_next(&w);
 }
 
 static void a_node_changes_its_own_within_bounds(void **state)
 {
 	struct store *s = with_overlay(FEATURE_NETWORKING);
-	auto_free char *long_name = xasprintf("%0*d", LIMIT_LEASE_REQUEST, 0);
+	auto_free char *long_name = xasprintf("%0*d", LIMIT_REGISTRATION_REQUEST, 0);
 	uint64_t version;
 
 	assert_int_equal(request(s, "stranger", "over", 1), -ENOENT);
 	assert_int_equal(request(s, "other", long_name, 1), -EINVAL);
-	assert_int_equal(request(s, "other", "over", LIMIT_NODE_LEASES + 1), -EINVAL);
-	assert_ok(request(s, "other", "over", LIMIT_NODE_LEASES), &last);
+	assert_int_equal(request(s, "other", "over", LIMIT_NODE_REGISTRATIONS + 1), -EINVAL);
+	assert_ok(request(s, "other", "over", LIMIT_NODE_REGISTRATIONS), &last);
 	assert_ok(request(s, "self", "over", 1), &last);
-	assert_int_equal(store_count(s, KIND_LEASE), LIMIT_NODE_LEASES + 1);
+	assert_int_equal(store_count(s, KIND_REGISTRATION), LIMIT_NODE_REGISTRATIONS + 1);
 	version = store_version(s);
 	assert_ok(request(s, "self", "over", 1), &last);
 	assert_int_equal(store_version(s), version);
 	assert_ok(request(s, "other", "over", 0), &last);
-	assert_null(lease_first(s, "other"));
-	assert_string_equal(lease_first(s, "self")->network, "network");
+	assert_null(registration_first(s, "other"));
+	assert_string_equal(registration_first(s, "self")->network, "network");
 	store_free(s);
 }
 
@@ -73,7 +73,7 @@ static void only_a_grant_needs_the_feature_level(void **state)
 	struct store *s = with_overlay(FEATURE_NETWORKING - 1);
 
 	assert_ok(request(s, "other", "over", 1), &last);
-	assert_non_null(strstr(lease_first(s, "other")->message, "upgrade all managers"));
+	assert_non_null(strstr(registration_first(s, "other")->message, "upgrade all managers"));
 	store_free(s);
 	s = with_overlay(FEATURE_NETWORKING);
 	assert_ok(request(s, "other", "misspelt", 1), &last);

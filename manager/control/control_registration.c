@@ -1,8 +1,8 @@
 /*
- * Reconciles a node's leases with its requests (model/swarm/lease.h).
+ * Reconciles a node's registrations with its requests (model/swarm/registration.h).
  *
- * A request that cannot be granted becomes a lease that holds the error, so the node learns of
- * success and failure in the same way.
+ * A request that cannot be granted becomes a registration that holds the error, so the node learns
+ * of success and failure in the same way.
  */
 #include <string.h>
 
@@ -15,7 +15,8 @@
  * Rejects a MAC address that another endpoint would derive from its IP address, because this
  * container would receive that endpoint's frames.
  */
-static int lease_mac_check(const struct lease_request *w, const struct network *n, struct err *e)
+static int registration_mac_check(const struct registration_request *w, const struct network *n,
+				  struct err *e)
 {
 	struct net_prefix subnet;
 	struct net_mac mac, derived;
@@ -43,7 +44,7 @@ static int lease_mac_check(const struct lease_request *w, const struct network *
 	return 0;
 }
 
-static bool lease_macs_clash(const struct lease *a, const struct lease *b)
+static bool registration_macs_clash(const struct registration *a, const struct registration *b)
 {
 	struct net_mac x, y;
 
@@ -53,7 +54,7 @@ static bool lease_macs_clash(const struct lease *a, const struct lease *b)
 	       memcmp(&x, &y, sizeof x) == 0;
 }
 
-static bool lease_is_dropped(const struct changes *out, const struct lease *l)
+static bool registration_is_dropped(const struct changes *out, const struct registration *l)
 {
 	LIST_EACH (change, out)
 		if (change->op == CHANGE_DELETE && strcmp(change->id, l->o.id) == 0)
@@ -61,28 +62,35 @@ static bool lease_is_dropped(const struct changes *out, const struct lease *l)
 	return false;
 }
 
-/* Returns the lease with the same MAC address and network, including pending changes, or NULL. */
-static const struct lease *lease_mac_holder(const struct control *c, const struct lease *l)
+/*
+ * Returns the registration with the same MAC address and network, including pending changes, or
+ * NULL.
+ */
+static const struct registration *registration_mac_holder(const struct control *c,
+							  const struct registration *l)
 {
-	const struct lease *other;
+	const struct registration *other;
 	struct store_search w;
 
 	LIST_EACH (change, c->out) {
-		other = (const struct lease *)change->object;
-		if (change->kind == KIND_LEASE && other && strcmp(other->node, l->node) == 0 &&
-		    lease_macs_clash(l, other))
+		other = (const struct registration *)change->object;
+		if (change->kind == KIND_REGISTRATION && other &&
+		    strcmp(other->node, l->node) == 0 && registration_macs_clash(l, other))
 			return other;
 	}
-	store_search_start(&w, c->view, store_range_text(KIND_LEASE, INDEX_NETWORK, l->network));
+	store_search_start(&w, c->view,
+			   store_range_text(KIND_REGISTRATION, INDEX_NETWORK, l->network));
 	while ((other = store_search_next(&w)))
-		if (lease_macs_clash(l, other) && !lease_is_dropped(c->out, other))
+		if (registration_macs_clash(l, other) && !registration_is_dropped(c->out, other))
 			return other;
 	return NULL;
 }
 
-static int lease_mac_free(const struct control *c, const struct lease *l, struct err *e)
+static int registration_mac_free(const struct control *c, const struct registration *l,
+				 struct err *e)
 {
-	const struct lease *holder = str_is_set(l->request.mac) ? lease_mac_holder(c, l) : NULL;
+	const struct registration *holder =
+		str_is_set(l->request.mac) ? registration_mac_holder(c, l) : NULL;
 
 	if (!holder)
 		return 0;
@@ -93,7 +101,8 @@ static int lease_mac_free(const struct control *c, const struct lease *l, struct
 		store_network(c->view, l->network)->spec.name);
 }
 
-static int lease_network_find(const struct store *view, struct lease *l, struct err *e)
+static int registration_network_find(const struct store *view, struct registration *l,
+				     struct err *e)
 {
 	const struct network *n;
 	const struct object *o;
@@ -105,37 +114,39 @@ static int lease_network_find(const struct store *view, struct lease *l, struct 
 	if (n->pending_delete)
 		return err_set(e, -ENOENT, "network %s not found", l->request.network);
 	if (!n->spec.attachable)
-		return lease_not_attachable(n->spec.name, e);
+		return registration_not_attachable(n->spec.name, e);
 	if (network_driver_is_local(n->spec.driver))
 		return err_set(e, -ENOSYS,
 			       "attaching a standalone container to swarm-scoped %s network %s is "
 			       "not implemented on a node that runs no task in it: create a local "
 			       "network instead",
 			       n->spec.driver, n->spec.name);
-	rc = lease_mac_check(&l->request, n, e);
+	rc = registration_mac_check(&l->request, n, e);
 	if (rc == 0)
 		l->network = xstrdup(o->id);
 	return rc;
 }
 
 /*
- * Older managers can safely ignore a refused lease, so only a grant raises the feature level.
+ * Older managers can safely ignore a refused registration, so only a grant raises the feature
+ * level.
  */
-static void lease_create(struct control *c, const char *node, const struct lease_request *w)
+static void registration_create(struct control *c, const char *node,
+				const struct registration_request *w)
 {
 	char key[ID_CLUSTER_LEN + 1];
 	auto_free char *id = NULL;
 	struct err e = ERR_INIT;
-	struct lease *l;
+	struct registration *l;
 
 	c->new_id(c->new_id_arg, key);
 	id = xasprintf("%s.%s", node, key);
-	l = object_new(KIND_LEASE, id, c->now_ns);
+	l = object_new(KIND_REGISTRATION, id, c->now_ns);
 	l->node = xstrdup(node);
-	table_copy(&lease_request_table, &l->request, w);
-	l->status = lease_network_find(c->view, l, &e);
+	table_copy(&registration_request_table, &l->request, w);
+	l->status = registration_network_find(c->view, l, &e);
 	if (l->status == 0)
-		l->status = lease_mac_free(c, l, &e);
+		l->status = registration_mac_free(c, l, &e);
 	if (l->status == 0)
 		l->status = control_feature_need(
 			c, FEATURE_NETWORKING,
@@ -147,9 +158,10 @@ static void lease_create(struct control *c, const char *node, const struct lease
 	changes_create(c->out, &l->o);
 }
 
-static void lease_rename(struct control *c, const struct lease *old, const struct lease_request *w)
+static void registration_rename(struct control *c, const struct registration *old,
+				const struct registration_request *w)
 {
-	struct lease *l = object_clone(&old->o);
+	struct registration *l = object_clone(&old->o);
 
 	str_set(&l->request.name, w->name);
 	strs_done(&l->request.aliases);
@@ -158,44 +170,44 @@ static void lease_rename(struct control *c, const struct lease *old, const struc
 	changes_update(c->out, &old->o, &l->o, c->now_ns);
 }
 
-/* The node repeats its request if some leases did not fit in this entry. */
-int control_node_leases(struct control *c, const struct control_request *r, struct err *e)
+/* The node repeats its request if some registrations did not fit in this entry. */
+int control_node_registrations(struct control *c, const struct control_request *r, struct err *e)
 {
-	MAP_OF(const struct lease_request *) open = {0};
-	const struct lease *l;
+	MAP_OF(const struct registration_request *) open = {0};
+	const struct registration *l;
 	struct store_walk walk;
 
 	if (!r->id || !store_node(c->view, r->id))
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
-	if (lease_requests_check(&r->requests, e) < 0)
+	if (registration_requests_check(&r->requests, e) < 0)
 		return -EINVAL;
 	LIST_EACH (w, &r->requests.all)
 		*MAP_PUT(&open, w->endpoint) = w;
-	store_walk_node_leases(&walk, c->view, r->id);
+	store_walk_node_registrations(&walk, c->view, r->id);
 	while ((l = store_walk_next(&walk)) && changes_fit(c->out)) {
-		const struct lease_request **at = MAP_GET(&open, l->request.endpoint);
-		const struct lease_request *w = at ? TAKE_PTR(*at) : NULL;
+		const struct registration_request **at = MAP_GET(&open, l->request.endpoint);
+		const struct registration_request *w = at ? TAKE_PTR(*at) : NULL;
 
 		if (!w)
 			changes_delete(c->out, &l->o);
-		else if (!lease_names_equal(w, &l->request))
-			lease_rename(c, l, w);
+		else if (!registration_names_equal(w, &l->request))
+			registration_rename(c, l, w);
 	}
 	LIST_EACH (w, &open) {
 		if (w->value && changes_fit(c->out))
-			lease_create(c, r->id, w->value);
+			registration_create(c, r->id, w->value);
 		free(w->key);
 	}
 	free(open.v);
 	return 0;
 }
 
-int control_leases_check(const struct store *view, const char *network, struct err *e)
+int control_registrations_check(const struct store *view, const char *network, struct err *e)
 {
-	const struct lease *l;
+	const struct registration *l;
 	struct store_search w;
 
-	store_search_start(&w, view, store_range_text(KIND_LEASE, INDEX_NETWORK, network));
+	store_search_start(&w, view, store_range_text(KIND_REGISTRATION, INDEX_NETWORK, network));
 	while ((l = store_search_next(&w))) {
 		const struct node *n = strcmp(str_or_empty(l->network), network) == 0
 					       ? store_node(view, l->node)

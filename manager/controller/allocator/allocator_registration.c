@@ -1,55 +1,56 @@
 /*
- * Allocating addresses for leases, which attach standalone containers to overlays.
+ * Allocating addresses for registrations, which attach standalone containers to overlays.
  *
- * A lease gets the requested addresses, or the next free ones. A user is waiting for the result, so
- * a request that cannot be satisfied now fails instead of waiting. Leases are deleted together with
- * their node.
+ * A registration gets the requested addresses, or the next free ones. A user is waiting for the
+ * result, so a request that cannot be satisfied now fails instead of waiting. Registrations are
+ * deleted together with their node.
  */
 #include <sys/socket.h>
 
 #include "manager/controller/allocator/allocator.h"
 
-static bool lease_waits(const struct lease *l)
+static bool registration_waits(const struct registration *l)
 {
 	return l->status == 0 && !l->addresses.n;
 }
 
-static void lease_hold(struct controller_allocator *c, const struct lease *l, bool hold)
+static void registration_hold(struct controller_allocator *c, const struct registration *l,
+			      bool hold)
 {
 	for (size_t i = 0; l && i < l->addresses.n; i++)
 		alloc_network_hold(c, l->network, l->addresses.v[i], hold);
 }
 
-void alloc_lease_event(struct controller *controller, const struct store *s,
-		       const struct lease *old, const struct lease *cur)
+void alloc_registration_event(struct controller *controller, const struct store *s,
+			      const struct registration *old, const struct registration *cur)
 {
 	struct controller_allocator *c =
 		container_of(controller, struct controller_allocator, controller);
 
-	lease_hold(c, old, false);
-	lease_hold(c, cur, true);
+	registration_hold(c, old, false);
+	registration_hold(c, cur, true);
 	if (!cur)
 		c->freed = true;
-	else if (lease_waits(cur) || !store_node(s, cur->node))
-		(void)idset_add(&c->leases, cur->o.id);
+	else if (registration_waits(cur) || !store_node(s, cur->node))
+		(void)idset_add(&c->registrations, cur->o.id);
 }
 
-void alloc_lease_node_event(struct controller *controller, const struct store *s,
-			    const struct node *old, const struct node *cur)
+void alloc_registration_node_event(struct controller *controller, const struct store *s,
+				   const struct node *old, const struct node *cur)
 {
 	struct controller_allocator *c =
 		container_of(controller, struct controller_allocator, controller);
-	const struct lease *l;
+	const struct registration *l;
 	struct store_walk w;
 
 	if (cur)
 		return;
-	for (store_walk_node_leases(&w, s, old->o.id); (l = store_walk_next(&w));)
-		(void)idset_add(&c->leases, l->o.id);
+	for (store_walk_node_registrations(&w, s, old->o.id); (l = store_walk_next(&w));)
+		(void)idset_add(&c->registrations, l->o.id);
 }
 
-static int lease_fixed_take(struct controller_allocator *c, const struct alloc_network *n,
-			    const char *name, struct net_prefix *p, struct err *e)
+static int registration_fixed_take(struct controller_allocator *c, const struct alloc_network *n,
+				   const char *name, struct net_prefix *p, struct err *e)
 {
 	char text[NET_IP_TEXT];
 
@@ -69,8 +70,8 @@ static int lease_fixed_take(struct controller_allocator *c, const struct alloc_n
 		       name, text);
 }
 
-static int lease_fill(struct controller_allocator *c, const struct store *s, struct lease *l,
-		      struct err *e)
+static int registration_fill(struct controller_allocator *c, const struct store *s,
+			     struct registration *l, struct err *e)
 {
 	struct alloc_network *n = alloc_network_find(c, l->network);
 	const struct network *net = store_network(s, l->network);
@@ -90,28 +91,30 @@ static int lease_fill(struct controller_allocator *c, const struct store *s, str
 		if (net_ip_parse(requested, &p.ip) < 0 || has[p.ip.family == AF_INET6])
 			return err_set(e, -EINVAL, "invalid address \"%.60s\"", requested);
 		has[p.ip.family == AF_INET6] = true;
-		if (lease_fixed_take(c, n, net->spec.name, &p, e) < 0)
+		if (registration_fixed_take(c, n, net->spec.name, &p, e) < 0)
 			return e->code;
 		strs_add(&l->addresses, net_prefix_format(&p, text));
 	}
 	return alloc_addresses(c, n, net->spec.name, &l->addresses, e);
 }
 
-bool alloc_lease_step(struct controller_allocator *c, struct controller_step *step, const char *id)
+bool alloc_registration_step(struct controller_allocator *c, struct controller_step *step,
+			     const char *id)
 {
-	const struct lease *old = (const struct lease *)store_get(step->store, KIND_LEASE, id);
+	const struct registration *old =
+		(const struct registration *)store_get(step->store, KIND_REGISTRATION, id);
 	size_t marks = c->n_marks;
 	struct err e = ERR_INIT;
-	struct lease *l;
+	struct registration *l;
 
 	if (old && !store_node(step->store, old->node)) {
 		changes_delete(step->out, &old->o);
 		return false;
 	}
-	if (!old || !lease_waits(old))
+	if (!old || !registration_waits(old))
 		return false;
 	l = object_clone(&old->o);
-	l->status = lease_fill(c, step->store, l, &e);
+	l->status = registration_fill(c, step->store, l, &e);
 	if (l->status == -EAGAIN) {
 		object_free(&l->o);
 		return true;
