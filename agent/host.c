@@ -40,6 +40,7 @@
 #include "runtime/container/shim/shim_client.h"
 #include "model/swarm/proxy.h"
 #include "model/wire/exposure.h"
+#include "runtime/image/store/store.h"
 
 #define ID_FILE_MAX 128
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_archive.h"
 
 /*
  * An engine_archive_opened callback that responds to the request `arg` with the archive or the

@@ -7,6 +7,7 @@
 
 #include <utlist.h>
 
+#include "agent/engine/engine_attach.h"
 #include "api/error.h"
 #include "base/limits/engine.h"
 #include "base/mem.h"

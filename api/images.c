@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_images.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/images.h"

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_images.h"
 #include "api/router.h"
 
 /*

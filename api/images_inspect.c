@@ -1,6 +1,7 @@
 /*
  * GET /images/{name}/json.
  */
+#include "agent/engine/engine_images.h"
 #include "api/error.h"
 #include "api/images.h"
 #include "api/shape.h"

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_images.h"
 #include "api/error.h"
 #include "api/images.h"
 #include "api/progress.h"

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_archive.h"
 #include "api/archive_out.h"
 #include "api/error.h"
 #include "api/images.h"

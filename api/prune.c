@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "agent/engine/engine_events.h"
 #include "base/mem.h"
 
 bool prune_labels_allow(const struct filters *f, const struct strmap *labels)

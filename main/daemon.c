@@ -10,6 +10,7 @@
 
 #include "agent/audit/forwarder.h"
 #include "agent/engine/engine_build.h"
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"

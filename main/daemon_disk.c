@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/parse.h"
+#include "model/wire/share.h"
 
 /* Raises the default high threshold to 100%, so that tests do not depend on the host's disk. */
 #define FULL_OK_VARIABLE "SHOAL_TEST_DISK_FULL_OK"

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_overlay.h"
 #include "agent/engine/engine_running.h"
 #include "agent/engine/engine_shutdown.h"
 #include "base/limits/shutdown.h"

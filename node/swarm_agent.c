@@ -12,6 +12,8 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_networks.h"
+#include "agent/engine/engine_overlay.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_share.h"

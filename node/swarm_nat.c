@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_nat.h"
+#include "agent/engine/engine_overlay.h"
 #include "base/limits/network/tunnel.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -6,6 +6,7 @@
 #include "agent/build/step.h"
 #include "agent/engine/engine_build.h"
 #include "agent/engine/engine_defaults.h"
+#include "agent/engine/engine_networks.h"
 #include "agent/engine/image_event.h"
 #include "agent/image/pulls_impl.h"
 #include "base/file.h"

@@ -33,6 +33,7 @@
 #include "base/file.h"
 #include "base/id.h"
 #include "base/log.h"
+#include "model/host/exec.h"
 #include "model/host/probe_labels.h"
 #include "model/value/labels.h"
 #include "model/value/log_driver.h"

@@ -19,6 +19,7 @@
 #include "agent/container/mounts/container_view.h"
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/usage/container_usage.h"
+#include "agent/engine/engine_events.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
 

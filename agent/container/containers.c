@@ -18,6 +18,7 @@
 #include "agent/container/state/container_compact.h"
 #include "agent/container/state/container_op.h"
 #include "agent/container/usage/container_usage.h"
+#include "agent/engine/engine_networks.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/network/endpoint/network_stopped.h"

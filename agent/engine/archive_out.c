@@ -2,7 +2,7 @@
  * Streams archives in chunks.
  *
  * A source runs only when its reader requests a chunk, so a slow reader does not occupy a pool
- * thread. See struct engine_archive in engine.h.
+ * thread. See struct engine_archive in engine_archive.h.
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/archive_out.h"

@@ -2,11 +2,12 @@
  * The producer side of a streamed archive.
  *
  * Image save and container export each implement struct archive_source. Consumers see it as a
- * struct engine_archive (engine.h).
+ * struct engine_archive (engine_archive.h).
  */
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_archive.h"
 
 /* All callbacks except `ended` run on the thread pool, one at a time. */
 struct archive_source {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_exec.h"
 
 /* Makes the next daemon kill the exec, as it does a probe. Call it before the start. */
 void engine_exec_own(struct engine_exec *exec);

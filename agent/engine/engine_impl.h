@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_usage.h"
 #include "agent/engine/job.h"
 #include "base/hash.h"

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_logs.h"
 #include "base/clock.h"
 #include "base/limits/log_archive.h"
 #include "model/wire/log_archive.h"

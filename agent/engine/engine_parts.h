@@ -1,5 +1,5 @@
 /*
- * What agent/network needs from the engine beyond engine.h.
+ * What agent/network needs from the engine beyond its public interface.
  *
  * Keeping this small lets tests supply an engine that has networks and nothing else.
  */

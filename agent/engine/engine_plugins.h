@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_volumes.h"
 
 /* Returns "local" and the plugins that respond. The list is valid until the next loop iteration. */
 const struct strs *engine_volume_drivers(struct engine *engine);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_stats.h"
 #include "base/histogram.h"
 #include "base/limits/ids.h"
 #include "runtime/container/cgroup/cgroup_usage.h"

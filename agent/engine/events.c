@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_impl.h"
 #include "base/clock.h"
 #include "base/limits/engine.h"

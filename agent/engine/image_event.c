@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "base/clock.h"

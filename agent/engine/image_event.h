@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "runtime/image/store/store.h"
 
 struct image_store;
 

@@ -1,11 +1,12 @@
 /*
  * Asynchronous access to the image store.
  *
- * Each call of agent/engine/engine.h runs a function of runtime/image/store/store.h as a job.
+ * Each call of engine_images.h runs a function of runtime/image/store/store.h as a job.
  */
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "runtime/image/store/store_count.h"

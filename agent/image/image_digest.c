@@ -1,6 +1,7 @@
 /*
- * Runs image_add_digest() as a job. See agent/engine/engine.h.
+ * Runs image_add_digest() as a job. See agent/engine/engine_images.h.
  */
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
 #include "runtime/image/store/store_digest.h"
 

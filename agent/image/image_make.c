@@ -1,6 +1,7 @@
 /*
  * Imports a tar file as an image, using runtime/image/store/make.h.
  */
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "base/clock.h"

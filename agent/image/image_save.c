@@ -1,6 +1,7 @@
 /*
  * Saves images as an archive, using runtime/image/export/save.h.
  */
+#include "agent/engine/engine_archive.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/archive_out.h"
 #include "agent/engine/image_event.h"

@@ -3,6 +3,8 @@
  */
 #include <inttypes.h>
 
+#include "agent/engine/engine_events.h"
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/image_event.h"
 #include "agent/share/share.h"

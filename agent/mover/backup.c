@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
+#include "agent/engine/engine_volumes.h"
 #include "agent/mover/backup_command.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/snapshot.h"

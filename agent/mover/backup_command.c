@@ -3,6 +3,8 @@
  */
 #include "agent/mover/backup_command.h"
 
+#include "agent/engine/engine_attach.h"
+#include "agent/engine/engine_exec.h"
 #include "agent/engine/engine_exec_owned.h"
 #include "base/limits/swarm/tools.h"
 #include "base/timers.h"

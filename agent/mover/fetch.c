@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 
+#include "agent/engine/engine_volumes.h"
 #include "agent/mover/backup.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/holes.h"

@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 
 #include "agent/engine/engine_transfer.h"
+#include "agent/engine/engine_volumes.h"
 #include "agent/mover/files/binds.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/installation.h"

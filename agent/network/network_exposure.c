@@ -11,6 +11,7 @@
 #include "model/netpolicy/netpolicy.h"
 #include "model/wire/exposure.h"
 #include "model/wire/publish_on.h"
+#include "model/wire/session.h"
 #include "net/firewall/bypassed.h"
 
 #define LABEL_SERVICE_NAME "com.docker.swarm.service.name"

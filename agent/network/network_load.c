@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "agent/engine/engine_networks.h"
 #include "agent/network/local/local.h"
 #include "agent/network/networks.h"
 #include "agent/network/overlay/balancer.h"

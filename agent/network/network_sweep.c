@@ -10,6 +10,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 #include "net/sweep.h"
 
 struct sweep {

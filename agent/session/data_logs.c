@@ -17,8 +17,11 @@
 #include <errno.h>
 #include <string.h>
 
+#include "agent/engine/engine_attach.h"
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_log_gaps.h"
+#include "agent/engine/engine_logs.h"
 #include "agent/session/data_access.h"
 #include "agent/session/data_stream.h"
 #include "base/limits/swarm/stream.h"

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "model/wire/session.h"
 
 struct measurer;
 

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_events.h"
+#include "agent/engine/engine_volumes.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "model/value/volume_driver.h"

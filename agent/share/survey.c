@@ -6,6 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/share/share_impl.h"
 #include "base/log.h"

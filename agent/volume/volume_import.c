@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_volumes.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_extract.h"
 #include "agent/volume/volume_local.h"

@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_volumes.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"

@@ -1,9 +1,10 @@
 /*
- * The volume module's interface to agent/container. Its public one is in agent/engine/engine.h.
+ * The volume module's interface to agent/container. Its public one is engine_volumes.h.
  */
 #pragma once
 
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_volumes.h"
 
 /*
  * Creates the volume unless it exists. `spec` may lack a driver, which then is the one that has the

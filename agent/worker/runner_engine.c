@@ -13,6 +13,7 @@
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_update.h"
 #include "agent/engine/engine_writers.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_disk.h"
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_share.h"

@@ -3,6 +3,7 @@
  */
 #include <inttypes.h>
 
+#include "agent/engine/engine_logs.h"
 #include "api/cluster/log_reading.h"
 #include "api/cluster/proxy.h"
 #include "api/container/containers.h"

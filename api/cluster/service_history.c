@@ -6,6 +6,7 @@
 #include "api/cluster/service_history.h"
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_images.h"
 #include "api/error.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/versions.h"

@@ -7,6 +7,8 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_attach.h"
+#include "agent/engine/engine_logs.h"
 #include "api/cluster/log_reading.h"
 #include "api/container/containers.h"
 #include "api/error.h"

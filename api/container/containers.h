@@ -6,6 +6,9 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_exec.h"
+#include "agent/engine/engine_logs.h"
+#include "agent/engine/engine_sizes.h"
 #include "api/error.h"
 #include "api/query.h"
 #include "api/router.h"

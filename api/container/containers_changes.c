@@ -4,6 +4,7 @@
  * It lists the files that differ from the container's image. The response is rendered
  * incrementally.
  */
+#include "agent/engine/engine_sizes.h"
 #include "api/container/containers.h"
 #include "base/mem.h"
 

@@ -5,6 +5,8 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_archive.h"
+#include "agent/engine/engine_images.h"
 #include "api/archive_out.h"
 #include "api/container/containers.h"
 #include "api/images.h"

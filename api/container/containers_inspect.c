@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_exec.h"
+#include "agent/engine/engine_sizes.h"
 #include "api/container/containers.h"
 #include "api/shape.h"
 #include "base/mem.h"

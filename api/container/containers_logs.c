@@ -6,6 +6,8 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_attach.h"
+#include "agent/engine/engine_logs.h"
 #include "api/container/containers.h"
 #include "api/container/log_out.h"
 #include "api/json_stream.h"

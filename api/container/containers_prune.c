@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_sizes.h"
 #include "api/container/containers.h"
 #include "api/prune.h"
 #include "base/log.h"

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_exec.h"
 #include "api/router.h"
 
 /*

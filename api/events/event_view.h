@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_events.h"
 #include "api/query.h"
 #include "model/swarm/access.h"
 

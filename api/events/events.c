@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_events.h"
 #include "agent/engine/engine_usage.h"
 #include "api/compose_wait.h"
 #include "api/engine_api.h"

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_events.h"
 #include "base/clock.h"
 #include "base/str.h"
 #include "manager/manager.h"

@@ -7,6 +7,7 @@
 
 #include "agent/engine/engine_connect.h"
 #include "base/mem.h"
+#include "model/wire/session.h"
 
 #define T struct overlay_node_view
 static const struct field overlay_node_view_fields[] = {

@@ -1,6 +1,7 @@
 /*
  * Iteration over networks, and their JSON in the Engine API. See networks.h.
  */
+#include "agent/engine/engine_networks.h"
 #include "api/host/networks.h"
 
 #include <inttypes.h>

@@ -12,7 +12,10 @@
 #include <string.h>
 
 #include "agent/engine/engine_build.h"
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_log_archive.h"
+#include "agent/engine/engine_sizes.h"
+#include "agent/engine/engine_volumes.h"
 #include "api/container/containers.h"
 #include "api/error.h"
 #include "api/images.h"

@@ -11,6 +11,7 @@
 
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_devices.h"
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_usage.h"
 #include "api/error.h"

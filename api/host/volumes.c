@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_plugins.h"
+#include "agent/engine/engine_volumes.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/host/inventory.h"

@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_pull.h"
 #include "api/cluster/spec_compat.h"
 #include "api/stack/change.h"

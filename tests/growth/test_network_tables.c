@@ -5,6 +5,7 @@
  * calls, bytes of netlink requests and bytes of nftables scripts. The scripts are not run here;
  * test_nftables.c counts that.
  */
+#include "agent/engine/engine_overlay.h"
 #include "growth/inline_pool.h"
 #include "growth/work.h"
 #include "unit/agent/networks_rig.h"

@@ -13,6 +13,7 @@
 #include "agent/container/spec/exec_spec.h"
 #include "agent/container/state/container_op.h"
 #include "agent/container/state/container_paths.h"
+#include "agent/engine/engine_exec.h"
 #include "agent/engine/engine_exec_owned.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"

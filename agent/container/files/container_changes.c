@@ -2,6 +2,7 @@
  * Lists a container's filesystem changes, in one walk of its writable layer.
  */
 #include "agent/container/files/container_walk.h"
+#include "agent/engine/engine_sizes.h"
 #include "base/limits/engine.h"
 
 /*

@@ -10,6 +10,7 @@
 #include "agent/container/spec/container_merge.h"
 #include "agent/container/container_run.h"
 #include "agent/container/files/container_walk.h"
+#include "agent/engine/engine_images.h"
 #include "agent/engine/image_event.h"
 #include "base/clock.h"
 #include "base/file.h"

@@ -3,6 +3,7 @@
  */
 #include "agent/container/files/container_walk.h"
 #include "agent/engine/engine_disk.h"
+#include "agent/engine/engine_sizes.h"
 #include "runtime/image/snapshot/snapshot.h"
 
 #define T struct container_size

@@ -15,6 +15,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/spec/userns_spec.h"
 #include "agent/container/state/container_paths.h"
+#include "agent/engine/engine_volumes.h"
 #include "agent/engine/run_dir.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_claims.h"

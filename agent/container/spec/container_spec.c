@@ -23,6 +23,7 @@
 #include "agent/engine/run_dir.h"
 #include "base/path/path_pattern.h"
 #include "base/strset.h"
+#include "model/host/exec.h"
 #include "model/host/proxy.h"
 #include "model/service/mount.h"
 #include "runtime/container/process/caps.h"

@@ -2,7 +2,7 @@
  * Attaching to a container or an exec.
  *
  * Each client has its own connection to the shim, so a slow one does not delay the others. See
- * struct engine_attach in agent/engine/engine.h.
+ * struct engine_attach in agent/engine/engine_attach.h.
  */
 #include <errno.h>
 #include <string.h>

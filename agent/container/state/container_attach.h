@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_attach.h"
 
 /* Clients that are attached, or will be once the shim exists. */
 struct attaches {

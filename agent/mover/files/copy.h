@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_volumes.h"
 
 #define COPY_CURRENT "current"     /* the complete version, if there is one */
 #define COPY_NEXT "next"           /* the one that is being written */

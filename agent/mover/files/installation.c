@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 
+#include "agent/engine/engine_volumes.h"
 #include "agent/mover/files/changes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/volume/volume_local.h"

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "agent/engine/engine_volumes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/mirror.h"
 #include "agent/volume/volume_local.h"

@@ -20,6 +20,7 @@
 #include "model/host/endpoint_mac.h"
 #include "model/host/proxy.h"
 #include "model/value/endpoint_options.h"
+#include "model/wire/session.h"
 
 static struct endpoint_settings *network_put(struct container *c,
 					     const struct engine_network_live *net)

@@ -22,6 +22,7 @@
 #include "model/swarm/grant.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/sysctls.h"
+#include "model/wire/session.h"
 
 static void ep_unname(struct net_ep *ep)
 {

@@ -13,6 +13,7 @@
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/network_store.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 
 void network_swarm_set(struct networks *nets, const struct network *n)
 {

@@ -8,6 +8,7 @@
 
 #include "base/limits/network/balancer.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 
 struct balancer *balancer_new(struct engine_network_live *net, const struct balancer_site *site)
 {

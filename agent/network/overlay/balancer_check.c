@@ -10,6 +10,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_drift.h"
+#include "model/wire/session.h"
 #include "net/balance/mesh.h"
 #include "net/balance/vip.h"
 

@@ -14,6 +14,7 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 
 /* Whether `at_ms` has passed. If it is in the future, schedules the timer for it. */
 static bool is_due(struct networks *nets, uint64_t at_ms)

@@ -8,6 +8,7 @@
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
+#include "model/wire/session.h"
 #include "net/balance/vip.h"
 
 bool balancer_address_in(const struct strs *addresses, uint8_t family, struct net_ip *ret)

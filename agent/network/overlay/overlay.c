@@ -1,6 +1,6 @@
 /*
  * Takes the managers' assignments of overlays to this node, and their tables. See
- * agent/engine/engine.h.
+ * agent/engine/engine_overlay.h.
  */
 #include "agent/network/overlay/overlay.h"
 
@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_nat.h"
+#include "agent/engine/engine_overlay.h"
 #include "agent/network/local/local.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"

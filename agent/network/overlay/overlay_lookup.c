@@ -5,6 +5,7 @@
 
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
+#include "model/wire/session.h"
 
 struct engine_network_live *mesh_network(const struct networks *nets)
 {

@@ -6,6 +6,7 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "base/limits/network/tunnel.h"
+#include "model/wire/session.h"
 
 /* Returns the configured MTU in bytes, or 0 if there is no valid one. */
 static unsigned overlay_mtu_configured(const struct engine_network_live *net)

@@ -12,6 +12,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
+#include "model/wire/session.h"
 #include "net/balance/mesh.h"
 
 #define ROUTE_BITS_MIN 8 /* wider routes, such as those of VPNs, act as default routes */

@@ -10,6 +10,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"
+#include "model/wire/session.h"
 
 #define DEFER_MS 1000 /* ten times the longest pause between a manager's updates */
 #define DEFER_MAX 256 /* messages for one network */

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/engine/engine_overlay.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"

@@ -19,6 +19,7 @@
 #include "base/crypt/crypto.h"
 #include "base/limits/network/network.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 #include "net/balance/mesh.h"
 #include "net/balance/vip.h"
 

@@ -18,6 +18,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/balancer.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 #include "net/overlay/segment.h"
 #include "net/policy/table.h"
 

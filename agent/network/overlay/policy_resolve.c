@@ -7,6 +7,7 @@
 #include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/hostnet.h"
 #include "model/host/proxy.h"
+#include "model/wire/session.h"
 #include "net/balance/vip.h"
 
 bool policy_names_entry(const struct netpolicy_rule *r, const struct session_peer *p)

@@ -3,6 +3,7 @@
  * table until it has applied them. See agent/engine/engine_backends.h.
  */
 #include "agent/engine/engine_backends.h"
+#include "agent/engine/engine_overlay.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/proxy_paths.h"
 

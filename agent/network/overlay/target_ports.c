@@ -12,6 +12,7 @@
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/swarm/problems.h"
+#include "model/wire/session.h"
 #include "net/bridge/sockets.h"
 
 #define GRACE_REPORTS 3 /* before a closed port is reported */

@@ -17,6 +17,7 @@
 #include "base/crypt/crypto.h"
 #include "base/limits/network/network.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 
 struct tunnel_source {
 	struct net_prefix prefix;

@@ -19,6 +19,7 @@
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/tunnel.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 #include "model/wire/usage.h"
 #include "net/overlay/tunnel_probe.h"
 

@@ -9,6 +9,8 @@
 #include <stdatomic.h>
 
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_events.h"
+#include "agent/engine/engine_networks.h"
 #include "agent/engine/engine_parts.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/network/state/drift_log.h"

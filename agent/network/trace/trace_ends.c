@@ -15,6 +15,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/network/balancer.h"
+#include "model/wire/session.h"
 
 const struct container *trace_container(const struct net_sandbox *sandbox)
 {

@@ -15,6 +15,7 @@
 #include "base/limits/network/balancer.h"
 #include "base/limits/network/network.h"
 #include "model/swarm/encryption.h"
+#include "model/wire/session.h"
 
 #define LABEL_SERVICE_NAME "com.docker.swarm.service.name"
 

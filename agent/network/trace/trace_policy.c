@@ -8,6 +8,7 @@
 #include "agent/network/overlay/policy_resolve.h"
 #include "agent/network/trace/trace.h"
 #include "model/value/labels.h"
+#include "model/wire/session.h"
 
 static bool rule_has_path_port(const struct netpolicy_rule *r, const struct path *p, uint16_t port)
 {

@@ -11,6 +11,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/network/balancer.h"
+#include "model/wire/session.h"
 
 static bool is_own_task(const struct networks *nets, const struct session_peer *task)
 {

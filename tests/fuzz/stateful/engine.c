@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "agent/engine/engine_git.h"
+#include "agent/engine/engine_networks.h"
 #include "fuzz/stateful/stateful.h"
 
 /* The simulation defines this function too. */

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_events.h"
 #include "base/limits/ids.h"
 #include "runtime/container/shim/shim_proto.h"
 #include "sim/sim_node.h"

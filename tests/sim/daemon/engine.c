@@ -8,6 +8,8 @@
 #include "agent/engine/engine_git.h"
 #include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_nat.h"
+#include "agent/engine/engine_networks.h"
+#include "agent/engine/engine_overlay.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_restic.h"

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_images.h"
 #include "unit/test.h"
 
 #include <errno.h>

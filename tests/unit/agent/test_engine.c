@@ -4,6 +4,7 @@
  * They cover the lifecycle, failures, logs and attach, and recovery after a daemon restart. They
  * need root.
  */
+#include "agent/engine/engine_sizes.h"
 #include "unit/agent/engine_rig.h"
 #include "agent/container/state/container_live.h"
 #include "base/limits/engine.h"

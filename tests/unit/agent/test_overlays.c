@@ -4,6 +4,7 @@
  * Two engines run on two connected hosts, and the test sends them what managers would. The tests
  * cover traffic, name resolution, stale peer tables, moved addresses, restarts, removal and traces.
  */
+#include "agent/engine/engine_overlay.h"
 #include "unit/agent/networks_rig.h"
 
 #include "base/crypt/crypto.h"

@@ -1,6 +1,7 @@
 /*
  * Tests of the HTTP proxy's backends, and of the confirmation that waits for the proxy.
  */
+#include "agent/engine/engine_overlay.h"
 #include "unit/agent/networks_rig.h"
 
 #include "agent/engine/engine_backends.h"

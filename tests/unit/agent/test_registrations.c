@@ -4,6 +4,7 @@
  * The test plays managers that lose requests, do not respond, or are too old to support
  * registrations.
  */
+#include "agent/engine/engine_overlay.h"
 #include "unit/agent/networks_rig.h"
 
 #include "agent/engine/engine_registration.h"

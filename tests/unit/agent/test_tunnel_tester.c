@@ -2,6 +2,7 @@
  * Tests of the rounds of tunnel tests. The other nodes are sockets on the engine's loopback
  * interface, which count the probes and respond as the test says.
  */
+#include "agent/engine/engine_overlay.h"
 #include "unit/agent/networks_rig.h"
 
 #include "agent/network/overlay/overlay.h"

@@ -6,6 +6,11 @@
  */
 #pragma once
 
+#include "agent/engine/engine_events.h"
+#include "agent/engine/engine_exec.h"
+#include "agent/engine/engine_logs.h"
+#include "agent/engine/engine_networks.h"
+#include "agent/engine/engine_sizes.h"
 #include "agent/engine/engine_usage.h"
 #include "unit/base/http_fixture.h"
 

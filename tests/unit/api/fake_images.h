@@ -3,8 +3,11 @@
  */
 #pragma once
 
+#include "agent/engine/engine_archive.h"
+#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_build.h"
+#include "agent/engine/engine_volumes.h"
 #include "builder/cache/cache.h"
 #include "unit/api/fake_engine.h"
 

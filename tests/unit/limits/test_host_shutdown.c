@@ -1,6 +1,7 @@
 /*
  * How long the daemon's part of a host's shutdown waits for containers and for last copies.
  */
+#include "agent/engine/engine_overlay.h"
 #include "unit/limits/rig.h"
 
 #include "agent/engine/engine_mover.h"

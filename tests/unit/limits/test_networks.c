@@ -3,6 +3,7 @@
  *
  * One engine runs in a namespace of its own, with a stopped clock.
  */
+#include "agent/engine/engine_overlay.h"
 #include "growth/inline_pool.h"
 #include "unit/agent/networks_rig.h"
 #include "unit/limits/rig.h"

@@ -1,6 +1,7 @@
 /*
  * Tests of how long a task waits until the HTTP proxy can reach it, with a stopped clock.
  */
+#include "agent/engine/engine_overlay.h"
 #include "growth/inline_pool.h"
 #include "unit/agent/networks_rig.h"
 #include "unit/limits/rig.h"

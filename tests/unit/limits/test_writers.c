@@ -3,6 +3,7 @@
  *
  * A daemon that hangs is a test that does not run the event loop.
  */
+#include "agent/engine/engine_exec.h"
 #include "unit/agent/engine_rig.h"
 #include "unit/wrap.h"
 
