@@ -8,6 +8,7 @@
 
 #include "manager/rules/maintenance.h"
 #include "model/wire/backup_api.h"
+#include "model/wire/recovery.h"
 
 /*
  * Prepares a state from the repository, which no manager uses yet, for a restore of the swarm. It
@@ -28,3 +29,5 @@ bool snapshot_suits_slot(const struct store *s, const struct restic_snapshot *sn
 /* Returns whether the snapshot has the names of the service and its stack, and the slot. */
 bool snapshot_is_of_slot(const struct restic_snapshot *snapshot, const struct service *svc,
 			 uint64_t slot);
+/* Counts the objects of a backup or a recovery. Those that a user has removed are left out. */
+struct recovery_count state_count(const struct store *s);

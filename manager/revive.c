@@ -9,9 +9,12 @@
 #include "model/swarm/access.h"
 #include "manager/ca/rotate.h"
 #include "manager/inventory.h"
+#include "manager/manager_backup.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/rules/cluster/node_cert.h"
 #include "model/swarm/bindings.h"
+#include "model/swarm/network.h"
+#include "model/swarm/service.h"
 #include "model/swarm/trust.h"
 
 /* Reading the log */
@@ -101,6 +104,23 @@ static int64_t last_change(const struct store *s)
 	return ret;
 }
 
+struct recovery_count state_count(const struct store *s)
+{
+	struct recovery_count ret = {.tasks = store_count(s, KIND_TASK),
+				     .nodes = store_count(s, KIND_NODE),
+				     .secrets = store_count(s, KIND_SECRET),
+				     .configs = store_count(s, KIND_CONFIG)};
+	const struct service *service;
+	const struct network *network;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SERVICE); (service = store_walk_next(&w));)
+		ret.services += !service->pending_delete;
+	for (store_walk_kind(&w, s, KIND_NETWORK); (network = store_walk_next(&w));)
+		ret.networks += !network->pending_delete;
+	return ret;
+}
+
 void revive_describe(const struct store *s, const char *node, struct recovery_report *ret)
 {
 	const struct object *token;
@@ -108,12 +128,7 @@ void revive_describe(const struct store *s, const char *node, struct recovery_re
 	struct store_walk w;
 
 	str_set(&ret->node, node);
-	ret->kept = (struct recovery_count){.services = store_count(s, KIND_SERVICE),
-					    .tasks = store_count(s, KIND_TASK),
-					    .nodes = store_count(s, KIND_NODE),
-					    .networks = store_count(s, KIND_NETWORK),
-					    .secrets = store_count(s, KIND_SECRET),
-					    .configs = store_count(s, KIND_CONFIG)};
+	ret->kept = state_count(s);
 	ret->last_change = last_change(s);
 	for (store_walk_kind(&w, s, KIND_TOKEN); (token = store_walk_next(&w));)
 		if (!((const struct access_token *)token)->rule)

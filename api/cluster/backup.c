@@ -18,6 +18,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "manager/manager_backup.h"
 #include "model/value/token.h"
 #include "model/wire/backup.h"
 
@@ -96,12 +97,7 @@ static void head_fill(const struct store *s, const char *self, struct backup_hea
 				    .cluster = c ? c->o.id : NULL,
 				    .name = n ? n->description.hostname : NULL,
 				    .version = store_version(s),
-				    .count = {.services = store_count(s, KIND_SERVICE),
-					      .tasks = store_count(s, KIND_TASK),
-					      .nodes = store_count(s, KIND_NODE),
-					      .networks = store_count(s, KIND_NETWORK),
-					      .secrets = store_count(s, KIND_SECRET),
-					      .configs = store_count(s, KIND_CONFIG)}};
+				    .count = state_count(s)};
 }
 
 int api_state_save(struct manager *m, struct seal_key *key, struct http_pull *ret, struct err *e)

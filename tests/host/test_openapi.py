@@ -265,6 +265,19 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     assert succeeded == set(operations())
 
 
+def test_a_backup_does_not_count_a_removed_service_whose_task_is_stopping(swarm):
+    swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "gone", "--stop-grace-period", "10m",
+                 "--stop-signal", "SIGWINCH", IMAGE, "sleep", "1000")
+    container = wait_for("the task runs", lambda: swarm.docker("ps", "-q", "-f", "name=gone", "-f", "status=running"))
+    swarm.docker("service", "rm", "gone")
+    with response_to(swarm, "POST", "/swarm/backup", headers=KEY) as response:
+        backup = response.read()
+    with response_to(swarm, "POST", "/swarm/restore?dryRun=true", backup, KEY) as response:
+        kept = json.load(response)["Kept"]
+    swarm.docker("kill", container)
+    assert (kept["Services"], kept["Tasks"]) == (0, 1)
+
+
 def test_routes_listed_as_not_implemented_answer_501(daemon):
     missing = [row for row in routes(DOCS / "api-coverage.md", "Docker's routes") if "501" in row[3]]
     assert missing
