@@ -13,23 +13,30 @@ import signal
 import subprocess
 import sys
 import tempfile
+import textwrap
 from pathlib import Path
 
-from runner import history, parts, programs, reaper
+from runner import history, parts, programs, reaper, rotation
 from runner.jobs import TOP, Job, Queue, default_capacity
+from runner.plan import Listing, Plan, Unavailable
+from runner.record import Record, Tree
 from runner.report import Report
-from runner.results import SKIPPED, Case
+from runner.results import FAILED, SKIPPED, Case
 
-BUDGET_MINUTES = {"quick": 8, "full": 80}
-TIME_LIMIT_MINUTES = 180
+QUICK_BUDGET_MINUTES = 12
+SLOW_MINUTES = 45
+TIME_LIMIT_MINUTES = 240
 EXPECTED_SKIPS = TOP / "tests/expected-skips.txt"
-USAGE = """\
+USAGE = f"""\
 Runs Shoal's tests. Tests that cannot run on this machine, for example without root, are reported as skipped.
 
-  deploy/test                  the quick tier: 8 minutes on two CPUs
-  deploy/test full             all tests of all parts, except those marked +: 80 minutes
+  deploy/test                  the quick tier: {QUICK_BUDGET_MINUTES} minutes on two CPUs
+  deploy/test slow             the slow tier: the slow tests of data and access, and then other slow files, the
+                               least recently passed first, for {SLOW_MINUTES} minutes
+  deploy/test full             the full tier: about three hours; --resume continues it
   deploy/test PART...          all tests of these parts
-  deploy/test quick PART...    only the quick tests of these parts"""
+  deploy/test TIER PART...     that tier's tests of these parts
+  deploy/test --last-pass      when each file last passed"""
 
 
 def pattern(text):
@@ -40,13 +47,21 @@ def pattern(text):
 
 
 def arguments(argv):
-    marks = dict.fromkeys(parts.QUICK_PARTS, "*") | dict.fromkeys(parts.ON_REQUEST_PARTS, "+")
-    listed = [f"{marks.get(name, ' ')} {name:8} {part.__doc__}" for name, part in parts.PARTS.items()]
-    listed += [f"  {name:8} the same as: {' '.join(others)}" for name, others in parts.ALIASES.items()]
+    listed = []
+    for name, part in parts.PARTS.items():
+        tier = next((tier for tier, names in parts.TIERS.items() if name in names), "")
+        listed.append(f"  {'  ' * (':' in name) + name:16} {tier:6} {part.__doc__}")
+    old = ", ".join(f"{name}={'+'.join(others)}" for name, others in parts.OLD_NAMES.items())
     parser = argparse.ArgumentParser(
         prog="deploy/test", formatter_class=argparse.RawDescriptionHelpFormatter, description=USAGE,
-        epilog="parts (* is in the quick tier, + runs only when it is named):\n" + "\n".join(listed))
-    parser.add_argument("words", nargs="*", metavar="[quick|full] PART", help=argparse.SUPPRESS)
+        epilog="parts and their variants, with the smallest tier that has them; the others run only when named:\n"
+               + "\n".join(listed) + "\n\n" + textwrap.fill(f"Earlier names are accepted too: {old}.", 110))
+    parser.add_argument("words", nargs="*", metavar="[quick|slow|full] PART", help=argparse.SUPPRESS)
+    parser.add_argument("--resume", action="store_true",
+                        help="run only the files that have not yet passed on this tree; without a tier or a part, "
+                             "those of the full tier")
+    parser.add_argument("--last-pass", action="store_true",
+                        help="run nothing, and print when each file last passed on this host")
     parser.add_argument("--strict", action="store_true",
                         help="count a skip as a failure unless tests/expected-skips.txt lists its reason")
     parser.add_argument("--explore", action="store_true", help="give randomized tests a new seed instead of 1")
@@ -54,24 +69,37 @@ def arguments(argv):
     parser.add_argument("--jobs", type=int, default=default_capacity(), metavar="N",
                         help="run up to N test files at once (default: %(default)s)")
     parser.add_argument("--minutes", type=float, metavar="N",
-                        help="fuzz: run each fuzzer for at least N minutes; soak: run for N minutes; "
+                        help=f"slow: fill N minutes (default: {SLOW_MINUTES}); unit:fuzz: run each fuzzer for at "
+                             "least N minutes; uptime:soak: run for N minutes; "
                              f"otherwise: stop the run after N minutes (default: {TIME_LIMIT_MINUTES})")
     parser.add_argument("--only", type=pattern, default="", metavar="REGEX",
                         help="run only the test files, test programs and fuzzers whose name contains a match")
     parser.add_argument("--since", default="", metavar="COMMIT",
-                        help="lint: check all C files that changed since COMMIT")
-    parser.add_argument("--uncovered", action="store_true", help="fuzz: print the lines that no input reached")
-    parser.add_argument("--merge", action="store_true", help="fuzz: update the generated inputs in tests/fuzz/corpus")
+                        help="source:lint: check all C files that changed since COMMIT")
+    parser.add_argument("--uncovered", action="store_true", help="unit:fuzz: print the lines that no input reached")
+    parser.add_argument("--merge", action="store_true",
+                        help="unit:fuzz: update the generated inputs in tests/fuzz/corpus")
     args = parser.parse_intermixed_args(argv)
-    words = list(args.words) or ["quick"]
-    args.tier = words.pop(0) if words[0] in BUDGET_MINUTES else "full"
-    names = {name for word in words for name in parts.ALIASES.get(word, (word,))}
+    words = list(args.words) or ["full" if args.resume or args.last_pass else "quick"]
+    args.tier = words.pop(0) if words[0] in parts.TIERS else "full"
+    names = {name for word in words for name in parts.OLD_NAMES.get(word, (word,))}
+    if tiers := names & set(parts.TIERS):
+        parser.error(f"{tiers.pop()} is a tier; name only one, before the parts")
     if unknown := names - set(parts.PARTS):
         parser.error(f"unknown part: {', '.join(sorted(unknown))}; the parts are: {' '.join(parts.PARTS)}")
+    if args.tier == "slow" and (others := names - set(parts.SLOW_PARTS)):
+        parser.error(f"the slow tier does not have {', '.join(sorted(others))}; run that without `slow`")
+    if (args.resume or args.last_pass) and (others := names & set(parts.UNRECORDED_PARTS)):
+        parser.error(f"the results of {', '.join(sorted(others))} are not recorded, because every run differs")
+    if args.resume and args.explore:
+        parser.error("--explore chooses a new seed, with which nothing has passed; to resume such a run, set "
+                     "SHOAL_SEED to the seed that it printed")
     args.parts_named = bool(names)
-    names = names or (set(parts.PARTS) - set(parts.ON_REQUEST_PARTS) if args.tier == "full" else parts.QUICK_PARTS)
-    args.parts = [name for name in parts.PARTS if name in names]
-    if set(names) & set(parts.TIMED_PARTS):
+    args.parts = [name for name in parts.PARTS if name in (names or parts.TIERS[args.tier])]
+    if args.tier == "slow":
+        args.minutes = SLOW_MINUTES if args.minutes is None else args.minutes
+        args.time_limit = 60 * args.minutes + rotation.OVERTIME_S
+    elif names & set(parts.TIMED_PARTS):
         args.time_limit = math.inf  # Each job still has its own timeout.
     else:
         args.time_limit = 60 * (TIME_LIMIT_MINUTES if args.minutes is None else args.minutes)
@@ -99,7 +127,7 @@ def hide_undeclared_programs(groups, directory):
 def set_environment(args):
     if args.explore:
         os.environ["SHOAL_SEED"] = str(secrets.randbelow(1_000_000))
-    print(f"Randomized tests use SHOAL_SEED={os.environ.setdefault('SHOAL_SEED', '1')}.", flush=True)
+    os.environ.setdefault("SHOAL_SEED", "1")
     if args.reverse:
         os.environ["SHOAL_TEST_REVERSE"] = "1"
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
@@ -108,41 +136,99 @@ def set_environment(args):
         os.environ.setdefault("SETUPTOOLS_USE_DISTUTILS", "stdlib")
 
 
-def plan_jobs(args, scratch, report):
-    plan = parts.Plan(args.tier == "full", scratch, args)
-    for name in args.parts:
+def plan_jobs(plan, report):
+    for name in plan.args.parts:
         try:
             parts.PARTS[name](plan)
-        except parts.Unavailable as why:
+        except Unavailable as why:
             report.add(Job(name, name, [], cases=[Case(name, SKIPPED, str(why))]))
     return plan.jobs
+
+
+def list_tests(jobs, queue, finished):
+    """Runs the builds and listings among the jobs, and returns the test jobs."""
+    tests = [job for job in jobs if job.is_test()]
+
+    def collecting(then):
+        return lambda job: tests.extend(then(job)) or []
+
+    steps = [job for job in jobs if not job.is_test()]
+    for job in steps:
+        job.then = job.then and collecting(job.then)
+    queue.run(steps, finished)
+    return tests
+
+
+def print_last_passes(args, record):
+    report = Report()
+    with tempfile.TemporaryDirectory(prefix="shoal-list-") as directory:
+        jobs = plan_jobs(Listing(Path(directory), args), report)
+        needed = {need for job in jobs if job.then for need in job.needs}
+        jobs = [job for job in jobs if job.is_test() or job.then or job in needed]
+        tests = list_tests(jobs, Queue(Path(directory), args.jobs, args.time_limit),
+                           lambda job: job.has(FAILED) and report.add(job))
+    for case in report.cases():
+        print(f"The list is incomplete: {case.name}: {case.reason}")
+    record.print_last_passes(tests)
+    return 1 if report.cases() else 0
+
+
+def run_tests(args, jobs, queue, record, report):
+    """Returns remarks for the summary."""
+    def is_due(job):
+        passed = args.resume and job.is_test() and record.has_passed_here(job)
+        report.passed_earlier += passed
+        return not passed
+
+    def finished(job):
+        report.add(job)
+        if job.is_test() and job.part not in parts.UNRECORDED_PARTS:
+            record.add(job)
+
+    if args.tier == "slow":
+        files = list(filter(is_due, list_tests(jobs, queue, report.add)))
+        run = rotation.Rotation(files, queue, record, report, report.started + 60 * args.minutes)
+        run.run()
+        return [run.summary()] if not queue.stopped else []
+    queue.run(jobs, finished, is_due)
+    if args.tier == "full" and not report.succeeded() and record.writable and record.tree.files and \
+            not args.explore and not set(args.parts) & set(parts.UNRECORDED_PARTS):
+        return ["To run only the files that have not passed, repeat the command with --resume."]
+    return []
 
 
 def main(argv=None):
     args = arguments(argv)
     report = Report(expected_skips() if args.strict else None)
-    groups = parts.package_groups(args.parts, args.tier == "full")
-    install(groups)
+    groups = parts.package_groups(args.parts, args.tier != "quick")
+    if not args.last_pass:
+        install(groups)
     set_environment(args)
+    record = Record(Tree(TOP), expected_skips())
+    if args.resume and not record.tree.files:
+        sys.exit(f"deploy/test: cannot resume: git cannot list the files in {TOP}; use a clone of the repository")
+    if args.last_pass:
+        return print_last_passes(args, record)
+    print(f"Randomized tests use SHOAL_SEED={os.environ['SHOAL_SEED']}.", flush=True)
     reaper.preload()
     scratch = Path(tempfile.mkdtemp(prefix="shoal-test-"))
     for name in ("logs", "images"):
         (scratch / name).mkdir()
     os.environ["SHOAL_TEST_IMAGES"] = str(scratch / "images")
-    queue = Queue(scratch / "logs", report.add, args.jobs, args.time_limit)
+    queue = Queue(scratch / "logs", args.jobs, args.time_limit)
     for number in reaper.STOP_SIGNALS:
         signal.signal(number, queue.interrupt)
-    jobs = plan_jobs(args, scratch, report)
+    jobs = plan_jobs(Plan(scratch, args), report)
     with tempfile.TemporaryDirectory(prefix="shoal-path-") as directory:
         hide_undeclared_programs(groups, Path(directory))
-        queue.run(jobs)
+        remarks = run_tests(args, jobs, queue, record, report)
     # A mount that a test left behind could lead the removal to files outside the directory.
-    if report.succeeded() and str(scratch) not in Path("/proc/self/mountinfo").read_text():
+    if report.succeeded() and not report.flaky and str(scratch) not in Path("/proc/self/mountinfo").read_text():
         shutil.rmtree(scratch, ignore_errors=True)
     else:
         print(f"\nThe logs and the tests' files are kept in {scratch}.")
-    history.record(report.jobs, os.environ["SHOAL_SEED"])
-    report.print_summary(None if args.parts_named else BUDGET_MINUTES[args.tier])
+    history.record(report.first_failures + report.jobs, record.tree.revision, os.environ["SHOAL_SEED"])
+    report.print_summary(QUICK_BUDGET_MINUTES if args.tier == "quick" and not args.parts_named else None, remarks)
     return 0 if report.succeeded() else 1
 
 

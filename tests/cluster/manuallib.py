@@ -23,7 +23,7 @@ from waiting import wait_for
 HOST_COMMANDS = {
     "sudo ./deploy/test": (".ci/run", "./deploy/test "),
     "sudo ./deploy/deps": ("tests/deploy/test_deps.py", '"/mnt/deploy/deps"'),
-    "./deploy/build": ("tests/runner/parts.py", "deploy/build"),
+    "./deploy/build": ("tests/runner/plan.py", "deploy/build"),
     "./deploy/package": ("tests/vm/vmdisk.py", '"deploy/package"'),
     "sudo ./deploy/deps --for release": ("tests/deploy/test_deps.py", '"/mnt/deploy/deps"'),
     "./deploy/release": ("tests/vm/vmrelease.py", '"deploy/release"'),

@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 import run
 from runner import fuzz, parts
+from runner.plan import Plan
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.meta, pytest.mark.slow]
 
 PARSER = """#include <stdlib.h>
 #include <string.h>
@@ -123,8 +124,8 @@ def test_the_dictionary_has_words_but_no_messages_or_includes(tmp_path):
 
 
 def test_minutes_is_the_time_of_each_selected_fuzzer(tools, tmp_path):
-    plan = parts.Plan(True, tmp_path, run.arguments("fuzz --minutes 2 --only /dns$ --merge".split()))
-    parts.part_fuzz(plan)
+    plan = Plan(tmp_path, run.arguments("fuzz --minutes 2 --only /dns$ --merge".split()))
+    parts.part_unit_fuzz(plan)
     build, job = plan.jobs
     assert (build.argv[-1], job.argv[1:]) == ("fuzz_dns", ["dns", "--seconds", 120, "--extend", "--merge"])
     assert (plan.args.time_limit, run.arguments("host --minutes 2".split()).time_limit) == (math.inf, 120)

@@ -14,7 +14,8 @@ PLANNED_SAFEGUARDS = [
     (mode, macro, "writes" if effect == "allow two writers" else "(predates_stop|unsent)")
     for mode, effect, lines in re.findall(r"With (\w+), these (.*):\n \*\n((?: \*   .*\n)+)", MODEL.read_text())
     for macro in re.findall(r"^ \*   ([A-Z_]+)", lines, re.M)]
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("spin"), reason="needs spin")]
+pytestmark = [pytest.mark.model, pytest.mark.slow,
+              pytest.mark.skipif(not shutil.which("spin"), reason="needs spin")]
 
 
 def verify(directory, *macros):

@@ -7,7 +7,7 @@ import privileges
 import pytest
 from measure import areas, coverage, mutants, mutations, sandbox
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.meta, pytest.mark.slow]
 PROGRAM = """\
 #include <stdio.h>
 #define UNTOUCHED(a) if (a < 1)

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 MODEL = Path(__file__).resolve().parents[2] / "docs/design/membership.pml"
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("spin"), reason="needs spin")]
+pytestmark = [pytest.mark.model, pytest.mark.slow,
+              pytest.mark.skipif(not shutil.which("spin"), reason="needs spin")]
 
 
 def verify(directory, *defines):

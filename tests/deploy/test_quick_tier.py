@@ -2,8 +2,11 @@
 
 import subprocess
 
-from runner import parts
+import pytest
+from runner import plan
 from runner.jobs import TOP
+
+pytestmark = pytest.mark.meta
 
 FEATURES = {
     "replicated services": "cluster/test_swarm.py::test_a_service_spreads_over_the_hosts",
@@ -127,7 +130,7 @@ FEATURES = {
 
 def test_every_feature_has_a_quick_test():
     files = sorted({test.partition("::")[0] for test in FEATURES.values()})
-    listed = subprocess.run([*parts.LIST_TESTS, "-m", parts.QUICK_MARKS, *files], cwd=TOP / "tests",
+    listed = subprocess.run([*plan.LIST_TESTS, "-m", plan.QUICK_MARKS, *files], cwd=TOP / "tests",
                             capture_output=True, text=True)
     assert listed.returncode == 0, listed.stdout
     quick = {line.partition("[")[0] for line in listed.stdout.splitlines()}

@@ -7,16 +7,15 @@ import signal
 import sys
 import threading
 from pathlib import Path
-from types import SimpleNamespace
-from unittest import mock
 
 import pytest
 import run
-from runner import history, jobs, parts, reaper, results
+from runner import history, jobs, parts, plan, reaper, results
 from runner.jobs import Job, Queue
+from runnerlib import runner, shell
 from waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.meta, pytest.mark.slow]
 
 CMOCKA = """[==========] Running 3 test(s).
 [ RUN      ] good
@@ -55,35 +54,19 @@ def test_hangs(resource):
 """
 
 
-def shell(name, script, **options):
-    return Job("part", name, ["bash", "-c", script], options.pop("read", results.of_program), **options)
-
-
 @pytest.fixture
 def execute(tmp_path):
     """Runs jobs, and returns them in the order in which they finished."""
     def call(*listed, capacity=4, seconds=600):
         finished = []
-        Queue(tmp_path, finished.append, capacity, seconds).run(listed)
+        Queue(tmp_path, capacity, seconds).run(listed, finished.append)
         return finished
     return call
 
 
 @pytest.fixture
 def main(monkeypatch, capsys, tmp_path):
-    """Runs deploy/test with one part that consists of the jobs; returns the exit status and the lines printed."""
-    def call(*listed, words=(), part=None, hide=False):
-        part = part or (lambda plan: plan.jobs.extend(listed))
-        monkeypatch.setattr(parts, "PARTS", {"part": part})
-        monkeypatch.setattr(run, "install", lambda groups: None)
-        if not hide:  # It takes half a second.
-            monkeypatch.setattr(run, "hide_undeclared_programs", lambda *_: None)
-        monkeypatch.setattr(run, "signal", SimpleNamespace(signal=lambda *_: None))
-        monkeypatch.setattr(run.tempfile, "tempdir", str(tmp_path))
-        with mock.patch.dict(os.environ, XDG_CACHE_HOME=str(tmp_path)):
-            os.environ.pop("SHOAL_SEED", None)
-            return run.main([*words, "part"]), capsys.readouterr().out.splitlines()
-    return call
+    return runner(monkeypatch, capsys, tmp_path)
 
 
 def outcomes(job):
@@ -111,7 +94,7 @@ def test_a_tier_selects_pytest_tests_by_their_marks(main, tmp_path, monkeypatch,
     (tmp_path / "tests").mkdir()
     (tmp_path / "tests/pytest.ini").write_text((jobs.TOP / "tests/pytest.ini").read_text())
     (tmp_path / "tests/test_sample.py").write_text(TESTS)
-    monkeypatch.setattr(parts, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
+    monkeypatch.setattr(plan, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
     status, lines = main(words=[tier], part=lambda plan: plan.pytest("part", "tests"))
     assert (status, lines[-1]) == (1, last_line)
     assert "FAILED tests/test_sample.py::test_bad" in lines and "skipped 1: needs docker" in lines
@@ -119,9 +102,9 @@ def test_a_tier_selects_pytest_tests_by_their_marks(main, tmp_path, monkeypatch,
 
 def test_a_forked_pytest_has_its_jobs_environment_and_cleans_up_when_interrupted(tmp_path):
     (tmp_path / "test_sample.py").write_text(INTERRUPTED)
-    job = Job("part", "sample", [*parts.PYTEST, "test_sample.py"], env={"MARK": "started"}, cwd=tmp_path)
-    queue = Queue(tmp_path, lambda job: None, 1, 600)
-    thread = threading.Thread(target=queue.run, args=([job],))
+    job = Job("part", "sample", [*plan.PYTEST, "test_sample.py"], env={"MARK": "started"}, cwd=tmp_path)
+    queue = Queue(tmp_path, 1, 600)
+    thread = threading.Thread(target=queue.run, args=([job], lambda job: None))
     thread.start()
     try:
         wait_for("the test has started", (tmp_path / "started").exists, show=job.output)
@@ -136,7 +119,7 @@ def test_only_selects_files_by_name(main, tmp_path, monkeypatch):
     (tmp_path / "tests/pytest.ini").touch()
     (tmp_path / "tests/test_good.py").write_text("def test_it(): pass")
     (tmp_path / "tests/test_bad.py").write_text("def test_it(): assert False")
-    monkeypatch.setattr(parts, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
+    monkeypatch.setattr(plan, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
     status, lines = main(words=["--only", "go+d"], part=lambda plan: plan.pytest("part", "tests"))
     assert (status, lines[-1]) == (0, "1 passed, 0 failed, 0 skipped")
 
@@ -197,13 +180,30 @@ def test_a_run_in_which_nothing_ran_does_not_succeed(main):
 
 
 @pytest.mark.parametrize("words, tier, chosen", [
-    ("", "quick", "gcc rules deploy host cluster"),
-    ("full", "full", " ".join(name for name in parts.PARTS if name not in parts.ON_REQUEST_PARTS)),
-    ("tidy host", "full", "rules host lint"), ("quick --strict asan", "quick", "asan"),
-    *((name, "full", name) for name in "gcc clang asan deploy host cluster chaos races vm flaws".split())])
+    ("", "quick", "unit source deploy host cluster meta"),
+    ("slow", "slow", "unit unit:models source deploy host cluster chaos faults uptime meta"),
+    ("--resume", "full", "unit unit:asan unit:models source source:lint source:clang deploy host cluster chaos faults "
+                         "uptime vm meta meta:flaws"),
+    ("host:asan unit", "full", "unit host:asan"),
+    ("tidy host", "full", "source source:lint host"), ("quick --strict asan", "quick", "unit:asan")])
 def test_tiers_and_part_names(words, tier, chosen):
     args = run.arguments(words.split())
     assert (args.tier, args.parts) == (tier, chosen.split())
+
+
+@pytest.mark.parametrize("name", "gcc rules deploy host cluster asan memory lint clang chaos races vm systems year "
+                                 "soak faults sweep flaws fuzz coverage mutants tidy".split())
+def test_the_names_of_earlier_releases_are_accepted(name):
+    assert run.arguments([name]).parts
+
+
+@pytest.mark.parametrize("words, message", [
+    ("hosts", "unknown part: hosts"), ("host quick", "quick is a tier"), ("slow vm", "does not have vm"),
+    ("--resume unit:fuzz", "are not recorded"), ("--resume --explore", "set SHOAL_SEED")])
+def test_a_wrong_command_is_refused(words, message, capsys):
+    with pytest.raises(SystemExit):
+        run.arguments(words.split())
+    assert message in capsys.readouterr().err
 
 
 @pytest.mark.skipif(not shutil.which("dpkg-query"), reason="needs dpkg")
@@ -280,8 +280,8 @@ def test_the_time_limit_ends_the_run(execute):
 def test_the_first_interrupt_lets_jobs_clean_up_and_the_second_kills_them(tmp_path):
     script = "trap 'touch cleaned' INT; tail -f /dev/null & echo $! >new; mv new pid; wait; wait"
     job, after = shell("stubborn", script, cwd=tmp_path, rank=1), shell("after", "true")
-    queue = Queue(tmp_path, lambda job: None, 1, 600)
-    thread = threading.Thread(target=queue.run, args=([job, after],))
+    queue = Queue(tmp_path, 1, 600)
+    thread = threading.Thread(target=queue.run, args=([job, after], lambda job: None))
     thread.start()
     try:
         pid = wait_for("the job has started", (tmp_path / "pid").read_text)

@@ -13,6 +13,8 @@ sys.path += [str(TOP / "tests/cluster"), str(TOP / "tests/soak")]
 from steps import STEPS, UNUSED  # noqa: E402
 from trend import KIB, MIB, growing  # noqa: E402
 
+pytestmark = pytest.mark.meta
+
 ROUNDS = 90
 CONNECTIVES = {"and", "with", "from", "over", "for"}
 

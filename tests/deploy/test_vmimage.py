@@ -10,6 +10,8 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "vm"))
 import vmimage  # noqa: E402  pylint: disable=wrong-import-position
 
+pytestmark = pytest.mark.meta
+
 
 @privileges.needs_privileges
 def test_what_is_mounted_below_is_let_go_and_not_removed(tmp_path):

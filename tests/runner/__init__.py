@@ -1,6 +1,7 @@
 """
 The test runner behind deploy/test. tests/run.py is its command line.
 
-parts.py turns the parts of a tier into jobs, jobs.py runs them in parallel, results.py reads what each job
-reported, report.py prints the summary, and history.py records the failures.
+parts.py says what each part consists of, plan.py turns that into jobs, and jobs.py runs them in parallel. results.py
+reads what each job reported, and report.py prints the summary. record.py keeps each file's results, from which
+rotation.py chooses the files of the slow tier, and history.py counts the failures of each test.
 """

@@ -3,13 +3,10 @@ Records which tests have failed, across the runs and checkouts of one user, so t
 Each line of the file has the time, the commit, the seed and the test, separated by tabs.
 """
 
-import os
-import subprocess
 import time
 from collections import Counter
-from pathlib import Path
 
-from .jobs import TOP
+from .record import cache_path
 from .report import FAILURES_MAX
 from .results import FAILED
 
@@ -17,23 +14,13 @@ FILE = "shoal/failures.tsv"  # in the user's cache directory
 LINES_MAX = 10_000  # The oldest are dropped.
 
 
-def commit():
-    try:
-        done = subprocess.run(["git", "-c", f"safe.directory={TOP}", "describe", "--always", "--dirty"], cwd=TOP,
-                              capture_output=True, text=True)
-    except FileNotFoundError:
-        return "unknown"
-    return done.stdout.strip() or "unknown"
-
-
-def record(jobs, seed):
-    """Adds the failures of jobs that started and were not interrupted, and prints how often each test has failed."""
-    failed = [case.name for job in jobs if job.log and job.stopped != "interrupted"
-              for case in job.cases if case.outcome == FAILED]
+def record(jobs, revision, seed):
+    """Adds the failures of jobs that started and were not aborted, and prints how often each test has failed."""
+    failed = [case.name for job in jobs if job.log and not job.aborted for case in job.cases if case.outcome == FAILED]
     if not failed:
         return
-    path = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", FILE)
-    run = f"{time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime())}\t{commit()}\t{seed}"
+    path = cache_path(FILE)
+    run = f"{time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime())}\t{revision}\t{seed}"
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         lines = path.read_text().splitlines() if path.exists() else []
@@ -44,5 +31,5 @@ def record(jobs, seed):
         return
     counts = Counter(line.split("\t", 3)[-1] for line in lines)
     print(f"\nHow often these tests have failed, according to {path}:")
-    for name in failed[:FAILURES_MAX]:
+    for name in list(dict.fromkeys(failed))[:FAILURES_MAX]:
         print(f"{counts[name]:3} {name}")

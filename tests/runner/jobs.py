@@ -29,7 +29,7 @@ TIMEOUT_S = 3600  # of a job that sets no timeout of its own
 class Job:
     part: str
     name: str
-    argv: list
+    argv: list  # {report} becomes a file for a JUnit report, and {number} differs in every start
     read: object = results.of_step  # a function of results.py
     env: dict = field(default_factory=dict)
     cwd: Path = TOP
@@ -40,11 +40,13 @@ class Job:
     timeout: float = TIMEOUT_S
     stage: int = 0  # It starts when its part's jobs of lower stages have ended, even if they failed.
     show: bool = False  # whether its output is also printed after success
+    is_whole: object = lambda job: True  # called after the end; returns whether it ran all tests of its file
     # Set by the queue:
     log: Path = None
     pid: int = 0
     status: int = None
     stopped: str = ""  # why the queue ended it
+    aborted: bool = False  # whether the whole run was stopped before it had ended
     started: float = 0
     ended: float = 0
     cpu: float = 0
@@ -53,16 +55,24 @@ class Job:
     def output(self):
         return self.log.read_text(errors="replace") if self.log else ""
 
+    def has(self, outcome):
+        return any(case.outcome == outcome for case in self.cases)
+
+    def is_test(self):
+        """Returns whether the job runs tests, as opposed to a step such as a build or a listing."""
+        return self.read is not results.of_step
+
 
 def default_capacity():
     return min(LOAD_PER_CPU * len(os.sched_getaffinity(0)), LOAD_MAX)
 
 
 class Queue:
-    """`finished(job)` is called once for every job, also for one that could not start."""
+    """Runs jobs while their loads fit into `capacity`, and stops them all after `seconds`."""
 
-    def __init__(self, logs, finished, capacity, seconds):
-        self.logs, self.finished, self.capacity = logs, finished, capacity
+    def __init__(self, logs, capacity, seconds):
+        self.logs, self.capacity = logs, capacity
+        self.finished = self.admit = None
         self.deadline = time.monotonic() + seconds
         self.waiting, self.running = [], {}  # running: job -> (pidfd, deadline)
         self.interrupts = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_SEMAPHORE)
@@ -72,10 +82,15 @@ class Queue:
         """Safe to call from a signal handler."""
         os.eventfd_write(self.interrupts, 1)
 
-    def run(self, jobs):
-        self.waiting = list(jobs)
+    def run(self, jobs, finished, admit=lambda job: True):
+        """
+        Returns when all jobs have ended. When a job's turn has come, it is dropped unless `admit(job)` is true.
+        `finished(job)` is called once for every other job, also for one that could not start.
+        """
+        self.waiting, self.finished, self.admit = list(jobs), finished, admit
         while True:
-            self.start_ready()
+            while self.start_ready():
+                pass
             if not self.running:
                 assert not self.waiting, "a job needs one that is not in the queue"
                 return
@@ -90,22 +105,25 @@ class Queue:
             self.stop_overdue()
 
     def start_ready(self):
+        """Starts the jobs whose turn has come. Returns whether it dropped one, which can make others ready."""
         while doomed := [(job, why) for job in self.waiting if (why := self.obstacle(job))]:
             for job, why in doomed:
                 self.abandon(job, why)
         stages = {job.part: job.stage for job in sorted([*self.waiting, *self.running], key=lambda job: -job.stage)}
         ready = [job for job in self.waiting if job.stage == stages[job.part] and all(need.ended for need in job.needs)]
-        ready.sort(key=lambda job: -job.rank)
-        background = [job for job in ready if job.load == BACKGROUND]
-        if background and not any(job.load == BACKGROUND for job in self.running):
-            self.start(background[0])
-        for job in ready:
+        dropped = blocked = False
+        for job in sorted(ready, key=lambda job: -job.rank):
             used = sum(other.load for other in self.running)
-            if job.load == BACKGROUND:
+            if any(other.load == BACKGROUND for other in self.running) if job.load == BACKGROUND else blocked:
                 continue
-            if used and used + job.load > self.capacity:
-                break  # Smaller jobs must not overtake this one.
-            self.start(job)
+            if not self.admit(job):
+                self.waiting.remove(job)
+                dropped = True
+            elif job.load and used and used + job.load > self.capacity:
+                blocked = True  # Smaller jobs must not overtake this one.
+            else:
+                self.start(job)
+        return dropped
 
     def obstacle(self, job):
         """Returns why the job can never start, if that is so."""
@@ -114,6 +132,8 @@ class Queue:
 
     def abandon(self, job, why):
         self.waiting.remove(job)
+        if self.stopped and not self.admit(job):
+            return
         job.started = job.ended = time.monotonic()
         job.cases = [results.Case(job.name, results.FAILED, f"not run: {why}")]
         self.finished(job)
@@ -122,7 +142,8 @@ class Queue:
         self.waiting.remove(job)
         self.count += 1
         job.log = self.logs / (re.sub(r"\W+", "-", f"{self.count} {job.part} {job.name}") + ".log")
-        argv = [str(word).replace("{report}", str(job.log.with_suffix(".xml"))) for word in job.argv]
+        report, number = str(job.log.with_suffix(".xml")), f"{self.count:x}"  # Paths of sockets must stay short.
+        argv = [str(word).replace("{report}", report).replace("{number}", number) for word in job.argv]
         with open(job.log, "wb") as log:
             job.pid = reaper.start(argv, job.cwd, job.env, log.fileno(), job.load == BACKGROUND)
         job.started = time.monotonic()
@@ -151,6 +172,7 @@ class Queue:
     def stop_all(self, why):
         self.stopped = why
         for job in list(self.running):
+            job.aborted = True
             self.stop(job, why)
 
     def stop_overdue(self):

@@ -1,4 +1,4 @@
-"""The jobs of the parts `coverage` and `mutants`, which run the other parts' tests against a build of their own."""
+"""The jobs of `meta:coverage` and `meta:mutants`, which run the other parts' tests against a build of their own."""
 
 import os
 import sys
@@ -8,6 +8,7 @@ from measure import areas, coverage, mutants, mutations
 from . import results
 from .jobs import COMPUTES, TOP
 
+COVERAGE, MUTANTS = "meta:coverage", "meta:mutants"
 PYTHON_PATH = {"PYTHONPATH": str(TOP / "tests")}
 
 
@@ -32,11 +33,11 @@ def add_tests(plan, part, directory, build, **env):
 
 
 def add_coverage(plan):
-    clear(plan, "coverage", coverage.PROFILES)
+    clear(plan, COVERAGE, coverage.PROFILES)
     for target in ("test-programs", plan.unit_target):
-        build = plan.build("coverage", coverage.BUILD.name, target, "--cc", "clang", "--coverage")
-    add_tests(plan, "coverage", coverage.BUILD, build, SHOAL_COVERAGE="1")
-    plan.add("coverage", "report", step("coverage"), results.of_program, PYTHON_PATH, needs=(build,), stage=1,
+        build = plan.build(COVERAGE, coverage.BUILD.name, target, "--cc", "clang", "--coverage")
+    add_tests(plan, COVERAGE, coverage.BUILD, build, SHOAL_COVERAGE="1")
+    plan.add(COVERAGE, "report", step("coverage"), results.of_program, PYTHON_PATH, needs=(build,), stage=1,
              show=True)
 
 
@@ -56,16 +57,16 @@ def add_mutants(plan):
     def record_all(list_jobs):
         return lambda listing: [recorded(job, env) for job in list_jobs(listing)]
 
-    clear(plan, "mutants", mutants.RESULTS)
-    build = plan.add("mutants", "mutate the sources", step("mutants", "prepare", os.environ.get("SHOAL_SEED", "1")),
+    clear(plan, MUTANTS, mutants.RESULTS)
+    build = plan.add(MUTANTS, "mutate the sources", step("mutants", "prepare", os.environ.get("SHOAL_SEED", "1")),
                      env=env)
     for target in ("test-programs", plan.unit_target):
-        build = plan.add("mutants", f"build-mutants: {target}",
+        build = plan.add(MUTANTS, f"build-mutants: {target}",
                          [mutants.SOURCE / "deploy/build", "--tests", "--cc", "gcc", "--target", target],
                          env={**env, "CCACHE_BASEDIR": str(mutants.SOURCE)}, needs=(build,), load=COMPUTES)
-    for listing in add_tests(plan, "mutants", mutants.BUILD, build):
+    for listing in add_tests(plan, MUTANTS, mutants.BUILD, build):
         listing.then = record_all(listing.then)
     for number in range(1, mutations.PER_AREA * len(areas.AREAS) + 1):
-        plan.add("mutants", f"mutant {number}", step("mutants", "try", number), env=env, needs=(build,), stage=1)
-    plan.add("mutants", "report", step("mutants", "report"), results.of_program, env, needs=(build,), stage=2,
+        plan.add(MUTANTS, f"mutant {number}", step("mutants", "try", number), env=env, needs=(build,), stage=1)
+    plan.add(MUTANTS, "report", step("mutants", "report"), results.of_program, env, needs=(build,), stage=2,
              show=True)

@@ -61,6 +61,10 @@ def of_pytest(job):
     return checked(job, [junit_case(job, element) for element in elements], (0, EXIT_NO_TESTS))
 
 
+def pytest_ran_whole_file(job):
+    return not re.search(r"^.*\b\d+ deselected\b.* in \d", job.output(), re.M)
+
+
 def fail_unexpected_skips(cases, expected):
     """Turns every skip into a failure unless its reason starts with one of `expected`."""
     return [Case(case.name, FAILED, f"unexpected skip: {case.reason or 'no reason given'}")
