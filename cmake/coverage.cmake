@@ -1,4 +1,4 @@
-# Instruments the layers and the daemon for `deploy/test coverage`.
+# Instruments the layers and the daemon for `deploy/test meta:coverage`.
 #
 # Each program maps its counters from a file (%c) that all its processes share (%m), so the counts
 # of a process that is killed, executes another program or changes its root directory are kept.

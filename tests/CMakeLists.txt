@@ -1,6 +1,6 @@
 # Separate targets let the test runner start some tests while the others are still being built.
 add_custom_target(unit-tests) # everything that ctest runs in the quick tier
-add_custom_target(all-unit-tests) # and in the full tier
+add_custom_target(all-unit-tests) # and in the slow and full tiers
 add_dependencies(all-unit-tests unit-tests)
 add_custom_target(test-programs) # everything that the pytest files run
 add_dependencies(test-programs shoald shoal shoal-oci)

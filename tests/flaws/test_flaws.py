@@ -1,6 +1,6 @@
 """
 Each known flaw is put back into a copy of the sources, and the test that is there for it has to fail.
-Each takes a few seconds. `deploy/test flaws` runs them.
+Each takes a few seconds. `deploy/test meta:flaws` runs them.
 """
 
 import os

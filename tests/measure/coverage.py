@@ -1,5 +1,5 @@
 """
-Reports the line and branch coverage that `deploy/test coverage` has recorded; README.md describes the method.
+Reports the line and branch coverage that `deploy/test meta:coverage` has recorded; README.md describes the method.
 
 usage: python3 -m measure.coverage
 """

@@ -1,5 +1,5 @@
 """
-The steps of `deploy/test mutants`; README.md describes the method.
+The steps of `deploy/test meta:mutants`; README.md describes the method.
 
 usage: python3 -m measure.mutants prepare SEED | record NAME COMMAND... | try NUMBER | report
 """

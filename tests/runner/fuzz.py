@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """
 Runs one fuzzer of build-fuzz in a sandbox, and reports which lines of its parser it reached.
-`deploy/test fuzz` builds the fuzzers and runs this program for each; see tests/fuzz/README.md.
+`deploy/test unit:fuzz` builds the fuzzers and runs this program for each; see tests/fuzz/README.md.
 """
 
 import argparse
@@ -121,7 +121,7 @@ class Campaign:
         self.executions, self.growing = 0, False
         self.program = fuzzer.root / "build-fuzz/bin" / fuzzer.source.stem
         if not self.program.exists():
-            raise Failure(f"{self.program} does not exist; build it with deploy/test fuzz --only {fuzzer.name}")
+            raise Failure(f"{self.program} does not exist; build it with deploy/test unit:fuzz --only {fuzzer.name}")
         self.corpus = [work / "corpus", scratch / "generated"]  # libFuzzer writes to the first.
         for directory in (*self.corpus, work / "findings"):
             directory.mkdir(parents=True, exist_ok=True)

@@ -40,7 +40,7 @@ set_tests_properties(sim/daemon-replay PROPERTIES TIMEOUT 600)
 
 # Inject known bugs and check that the simulation detects them. Each is listed with the seed that
 # last found it. A change to the daemon alters every history, so the next 3000 seeds are tried too.
-# That can take a minute for each, so these tests belong to the full tier.
+# That can take a minute for each, so these tests belong to the slow tier.
 if(SHOAL_SANITIZE)
 	return() # sanitizers add nothing to these tests
 endif()
