@@ -98,7 +98,7 @@ bool manager_role_is_suspected(struct manager *m);
 /* Starts or stops the leader's check for absent managers (manager_absent.c). */
 void manager_absent_watch(struct manager *m, bool leading);
 
-/* Executes a request forwarded by another manager (manager_call.c). */
+/* Executes a request forwarded by another manager (manager_execute.c). */
 void manager_serve(struct manager *m, struct forward_in *in, const struct control_request *r);
 /* Completes the calls that were waiting for `version` to be applied. */
 void manager_calls_applied(struct manager *m, uint64_t version);
