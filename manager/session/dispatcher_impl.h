@@ -227,7 +227,14 @@ static inline bool session_is_open(const struct session *s)
 	return s->state == SESSION_STATE_OPEN || s->state == SESSION_STATE_LEAVING;
 }
 
+static inline uint64_t dispatcher_now_ms(struct dispatcher *d)
+{
+	return world_mono_ms(manager_world(d->manager));
+}
+
 void session_state_set(struct session *s, enum session_state to);
+/* Returns the node's session in any state, or NULL. */
+struct session *dispatcher_session_of(struct dispatcher *d, const char *node);
 /* Returns the node's session if it is open, or NULL. `node` may be NULL. */
 struct session *session_find_open(struct dispatcher *d, const char *node);
 /* If the session is open, adds to its `due` mask and queues it. `s` may be NULL. */
@@ -238,6 +245,10 @@ bool session_decode(struct session *s, const struct frame_view *f, const struct 
 /* Encodes and sends one message. Closes the session if it cannot be queued. */
 void session_send(struct session *s, enum session_frame type, const struct table *t,
 		  const void *message);
+/* Records a heartbeat of the agent. */
+void session_touch(struct session *s);
+/* Validates and applies a description from the agent (dispatcher_open.c). */
+void session_open_read(struct session *s, const struct frame_view *f);
 /* Applies the agent's description, and opens the session if it is the first one. */
 void session_described(struct session *s, const struct session_open *open);
 /* Closes the session because this manager is behind, so that the agent tries another one. */
@@ -304,12 +315,20 @@ void reports_clear(struct dispatcher *d);
 void session_pace(struct session *s);
 /* Call when the session's assignments have been sent, or it has ended. */
 void session_pace_clear(struct session *s);
+/* Prepares the queue of sessions to flush (dispatcher_flush.c). */
+void dispatcher_flush_init(struct dispatcher *d);
 /* Schedules a flush of the session, subject to pacing. */
 void session_queue(struct session *s);
+/* Cancels that flush, if there is one. */
+void session_unqueue(struct session *s);
 /* Returns when the session may be flushed. Only tables make it wait here. */
 uint64_t session_due_ms(const struct session *s);
 /* Sends everything that is due, with assignments before tables (dispatcher_assign.c). */
 void session_flush(struct session *s);
+/* Starts watching the store (dispatcher_watch.c). */
+void dispatcher_watch_start(struct dispatcher *d);
+/* Queues the sessions that wait for a table or digest. `arg` is the dispatcher. */
+void dispatcher_tables_ready(void *arg);
 /* Queue the sessions that a change to a task or template affects. */
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur);
 void sessions_template_changed(struct dispatcher *d, const struct template *old,
