@@ -5,8 +5,6 @@
 #include <string.h>
 
 #include "base/crypt/secret_memory.h"
-#include "base/limits/swarm/raft.h"
-#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
@@ -17,326 +15,21 @@
 #include "manager/control/control_netpolicy.h"
 #include "manager/control/control_ports.h"
 #include "manager/control/control_protection.h"
-#include "manager/control/control_route.h"
-#include "manager/rules/ingress.h"
-#include "manager/rules/node_level.h"
+#include "manager/control/control_spec.h"
 #include "manager/rules/plan_index.h"
-#include "manager/rules/service_affinity.h"
 #include "manager/rules/service_autoscale.h"
-#include "manager/rules/service_check.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
-#include "model/service/depends.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
-#include "model/value/endpoint_options.h"
-#include "model/value/image_ref.h"
-#include "model/value/labels.h"
-#include "model/value/route_label.h"
-#include "model/wire/frontend.h"
-#include "scheduler/constraint.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
-static int own_network_check(const struct service_spec *spec, const struct network_attachment *a,
-			     struct err *e)
-{
-	if (spec->task.networks.n > 1)
-		return err_set(e, -EINVAL,
-			       "the network %s cannot be combined with other networks of a service",
-			       a->target);
-	if (a->aliases.n)
-		return err_set(e, -EINVAL,
-			       "network-scoped alias is supported only for containers in user "
-			       "defined networks, not in %s",
-			       a->target);
-	return 0;
-}
-
-/* Replaces network names with IDs, so that later reuse of a name cannot affect the service. */
-static int networks_resolve(const struct control *c, struct service_spec *spec, struct err *e)
-{
-	if (spec->task.networks.n == 0 && spec->networks.n > 0) {
-		spec->networks_old = true;
-		spec->task.networks.v = TAKE_PTR(spec->networks.v);
-		spec->task.networks.n = spec->networks.n;
-		spec->networks.n = 0;
-	}
-	LIST_EACH (a, &spec->task.networks) {
-		const struct network *network;
-		const struct object *o;
-		int rc;
-
-		if (network_is_predefined(a->target)) {
-			if (own_network_check(spec, a, e) < 0)
-				return e->code;
-			continue;
-		}
-		rc = access_resolve(c->token, c->view, KIND_NETWORK, a->target, &o, e);
-		if (rc == -ENOENT)
-			return err_set(
-				e, rc,
-				"network %s not found: a service needs a network of the swarm, "
-				"such as one created with --driver overlay",
-				a->target);
-		if (rc < 0)
-			return rc;
-		network = (const struct network *)o;
-		if (network->pending_delete)
-			return err_set(e, -ENOENT, "network %s is being removed",
-				       network->spec.name);
-		if (network->spec.ingress)
-			return err_set(
-				e, -EINVAL,
-				"Service cannot be explicitly attached to the ingress network "
-				"\"%s\": publish a port instead",
-				network->spec.name);
-		str_set(&a->target, network->o.id);
-	}
-	return 0;
-}
-
-static int service_name_check(const struct store *view, const char *name, const char *self,
-			      struct err *e)
-{
-	const struct object *holder = store_named(view, KIND_SERVICE, name);
-
-	if (holder && (!self || strcmp(holder->id, self) != 0))
-		return err_set(e, -EEXIST,
-			       "rpc error: code = AlreadyExists desc = name conflicts with an "
-			       "existing object: service %s already exists",
-			       name);
-	return 0;
-}
-
-static int ports_check(const struct control *c, const struct service_spec *spec, const char *self,
-		       struct err *e)
-{
-	struct port_config port;
-	const struct service *holder = service_port_holder(c->view, spec, self, &port);
-	const char *mode;
-
-	if (!holder)
-		return 0;
-	mode = port.mode == PUBLISH_HOST ? "a host-published" : "an ingress";
-	if (!access_sees(c->token, c->view, &holder->o))
-		return err_set(e, -EINVAL,
-			       "port '%" PRIu32 "' is already in use outside this token's stacks",
-			       port.published);
-	return err_set(e, -EINVAL,
-		       "port '%" PRIu32 "' is already in use by service '%s' (%s) as %s port",
-		       port.published, holder->spec.name, holder->o.id, mode);
-}
-
-#define DROP_EMPTY(type, p)                                        \
-	do {                                                       \
-		static const struct type none;                     \
-		if ((p) && table_equal(&type##_table, (p), &none)) \
-			table_free(&type##_table, TAKE_PTR(p));    \
-	} while (0)
-
-/* Drops empty sections. Some clients send them, and that must not cause tasks to be replaced. */
-static void spec_drop_empty(struct service_spec *spec)
-{
-	DROP_EMPTY(placement, spec->task.placement);
-	DROP_EMPTY(resource_needs, spec->task.resources);
-	if (spec->task.container)
-		DROP_EMPTY(privileges, spec->task.container->privileges);
-}
-
-/* Checks that all managers support what the spec uses. */
-static int features_check(struct control *c, const struct service_spec *spec, struct err *e)
-{
-	struct feature_use use = {0};
-	int rc;
-
-	feature_use_add_service(&use, spec);
-	rc = use.level ? control_feature_need(c, use.level, use.what, e) : 0;
-	if (rc == 0)
-		control_volume_warn(c, spec);
-	return rc;
-}
-
-/* Warns about constraints with unknown keys. They never match, yet Swarm accepts them silently. */
-static void constraints_warn(struct control *c, const struct service_spec *spec)
-{
-	const struct placement *p = spec->task.placement;
-	struct constraints parsed;
-
-	if (!p || constraints_parse(&p->constraints, &parsed, NULL) < 0)
-		return;
-	for (size_t i = 0; i < parsed.n; i++) {
-		if (parsed.v[i].key != CONSTRAINT_UNKNOWN)
-			continue;
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"no node can satisfy the constraint \"%.200s\": its key is unknown (valid "
-			"keys are node.id, node.hostname, node.ip, node.role, node.platform.os, "
-			"node.platform.arch, node.labels.NAME and engine.labels.NAME)",
-			p->constraints.v[i]);
-	}
-	constraints_done(&parsed);
-}
-
-/* Warns about invalid preferences. They are only hints, so they are stored and then ignored. */
-static void preferences_warn(struct control *c, const struct service_spec *spec)
-{
-	for (size_t i = 0; spec->task.placement && i < spec->task.placement->preferences.n; i++) {
-		const struct spread *s = spec->task.placement->preferences.v[i].spread;
-		struct constraint key = {0};
-		struct err why = ERR_INIT;
-
-		if (s && spread_key_parse(s->descriptor, &key, &why) < 0)
-			strs_add(&c->answer->warnings, why.msg);
-		free(key.label);
-	}
-}
-
-/* The proxy reaches a task through the gateway bridge, which also gives it a default route. */
-static void internal_route_warn(struct control *c, const struct service_spec *spec)
-{
-	if (!spec->task.networks.n || !labels_have_route(&spec->labels))
-		return;
-	LIST_EACH (a, &spec->task.networks) {
-		const struct network *network = store_network(c->view, a->target);
-
-		if (!network || !network->spec.internal)
-			return;
-	}
-	strs_add(&c->answer->warnings,
-		 "the label " HTTP_HOST_LABEL " gives the tasks outbound access although all their "
-		 "networks are internal; to prevent that, route another service that forwards to "
-		 "them");
-}
-
-static void depends_warn(struct control *c, const struct service_spec *spec)
-{
-	struct depends d = {0};
-
-	if (depends_read(spec, &d, NULL) < 0)
-		return;
-	for (size_t i = 0; i < d.n; i++)
-		if (!d.v[i].optional && !store_named(c->view, KIND_SERVICE, d.v[i].service))
-			*LIST_ADD(&c->answer->warnings) =
-				xasprintf("service %s depends on %s, which does not exist",
-					  spec->name, d.v[i].service);
-	depends_done(&d);
-}
-
-/* Counts the names of ports three times, because the allocator copies them twice. */
-static size_t spec_size(const struct service_spec *spec)
-{
-	auto_buf bytes = BUF_INIT(LIMIT_ENTRY);
-	size_t copies = 0;
-
-	if (spec->endpoint)
-		LIST_EACH (p, &spec->endpoint->ports)
-			copies += 2 * strlen(str_or_empty(p->name));
-	return copies +
-	       (tlv_write(&service_spec_table, spec, &bytes) < 0 ? LIMIT_ENTRY : bytes.len);
-}
-
-/*
- * Limits the spec's size, because an update writes up to three copies in one entry: the spec, the
- * previous spec and the template. A larger spec that an older version accepted may still be updated
- * if it does not grow.
- */
-static int size_check(const struct service_spec *spec, const struct service_spec *old,
-		      struct err *e)
-{
-	size_t size = spec_size(spec);
-
-	if (size <= LIMIT_SERVICE_SPEC || (old && size <= spec_size(old)))
-		return 0;
-	return err_set(e, -EMSGSIZE,
-		       "the specification of service %s is %zu KiB, over the limit of %u KiB: move "
-		       "large data into configs or the image",
-		       spec->name, (size + 1023) >> 10, LIMIT_SERVICE_SPEC >> 10);
-}
-
-/* Earlier releases stored any text as the image, so an update may keep an invalid one. */
-static int image_check(const struct store *view, const char *image, const char *self, struct err *e)
-{
-	const struct service *old = self ? store_service(view, self) : NULL;
-	auto_ref ref = {0};
-
-	if (old && strcmp(old->spec.task.container->image, image) == 0)
-		return 0;
-	return image_ref_parse_any(image, &ref, e) < 0 ? err_wrap(e, "ContainerSpec.Image") : 0;
-}
-
-/* Validates a spec and normalises it for storage. `self` is the service's ID, for an update. */
-static int spec_prepare(struct control *c, struct service_spec *spec, const char *self,
-			struct err *e)
-{
-	int rc = control_routed_spec_check(c, spec, self, e);
-
-	spec_drop_empty(spec);
-	if (rc == 0)
-		rc = image_check(c->view, spec->task.container->image, self, e);
-	if (rc == 0)
-		rc = service_name_check(c->view, spec->name, self, e);
-	if (rc == 0)
-		rc = networks_resolve(c, spec, e);
-	if (rc == 0)
-		rc = secrets_check(c->view, spec->task.container, e);
-	if (rc == 0)
-		rc = ports_check(c, spec, self, e);
-	if (rc == 0)
-		rc = ingress_service_check(c->view, spec, e);
-	if (rc == 0)
-		rc = service_depends_check(c->view, spec, e);
-	if (rc == 0)
-		rc = service_affinity_check(c->view, spec, &c->answer->warnings, e);
-	if (rc == 0)
-		rc = nodes_labels_check(c->view, self, spec, e);
-	if (rc < 0)
-		return rc;
-	constraints_warn(c, spec);
-	internal_route_warn(c, spec);
-	preferences_warn(c, spec);
-	control_ports_warn(c, spec);
-	ingress_service_warn(c->view, spec, &c->answer->warnings);
-	depends_warn(c, spec);
-	labels_warn(&spec->labels, LABEL_SCOPE_SERVICE, &c->answer->warnings);
-	labels_warn(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, &c->answer->warnings);
-	return 0;
-}
-
-static void endpoint_options_warn(const struct service_spec *spec, struct strs *warnings)
-{
-	LIST_EACH (a, &spec->task.networks) {
-		const char *option = endpoint_option_unknown(&a->driver_opts);
-
-		if (option)
-			*LIST_ADD(warnings) =
-				xasprintf("the endpoint option %.100s has no effect", option);
-	}
-}
-
-/* Warns about valid settings, such as start-first with host-mode ports, which can stall an update.
- */
-static void service_spec_warn(const struct service_spec *spec, struct strs *warnings)
-{
-	endpoint_options_warn(spec, warnings);
-	if (!spec->endpoint || service_is_job(spec) ||
-	    !(update_starts_first(spec->update) || update_starts_first(spec->rollback)))
-		return;
-	LIST_EACH (p, &spec->endpoint->ports) {
-		if (p->mode != PUBLISH_HOST || !p->published)
-			continue;
-		*LIST_ADD(warnings) = xasprintf(
-			"start-first with host-mode port %" PRIu32
-			": each new task needs a node on which that port is free, and the update "
-			"waits until there is one; use stop-first, or have more nodes than tasks",
-			p->published);
-	}
-}
-
-/* A job starts at once, unless it has a schedule. */
+/* Creates the status of a new job, which starts at once unless it has a schedule. */
 static void job_create(const struct control *c, struct service *s)
 {
 	int64_t now_ns = c->now_ns;
@@ -354,18 +47,12 @@ static void job_create(const struct control *c, struct service *s)
 int control_service_add(struct control *c, struct service *s, const struct service_spec *like,
 			struct err *e)
 {
-	int rc = spec_prepare(c, &s->spec, NULL, e);
+	int rc = control_spec_prepare(c, &s->spec, NULL, e);
 
 	policy_volumes_claim(c->token, like, &s->spec);
 	control_isolation_update(c, like, &s->spec);
 	if (rc == 0)
-		rc = size_check(&s->spec, NULL, e);
-	if (rc == 0)
-		rc = control_netpolicy_check(c, NULL, &s->spec, e);
-	if (rc == 0)
-		rc = control_protection_check(c, NULL, &s->spec, e);
-	if (rc == 0)
-		rc = features_check(c, &s->spec, e);
+		rc = control_spec_admit(c, NULL, &s->spec, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;
@@ -386,7 +73,7 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 	changes_create(c->out, &s->o);
 	changes_create(c->out, service_template_make(s, c->now_ns));
 	str_set(&c->answer->id, s->o.id);
-	service_spec_warn(&s->spec, &c->answer->warnings);
+	control_spec_warn(&s->spec, &c->answer->warnings);
 	return 0;
 }
 
@@ -457,10 +144,10 @@ static int service_update_check(const struct service *old, const struct control_
 	return 0;
 }
 
-/* The previous spec was valid when it was stored, but what it refers to may have changed. */
+/* Validates the previous spec again, because what it refers to may have changed. */
 static int previous_check(struct control *c, struct service *s, struct err *e)
 {
-	int rc = spec_prepare(c, s->previous_spec, s->o.id, e);
+	int rc = control_spec_prepare(c, s->previous_spec, s->o.id, e);
 
 	return rc < 0 ? err_wrap(e, "the previous specification of service %s is no longer valid",
 				 s->spec.name)
@@ -515,7 +202,7 @@ static void control_service_spec_change(struct control *c, struct service *s,
 	s->job->started = before.started;
 }
 
-/* If the update has no registry credentials, keeps those of the current or previous spec. */
+/* Keeps the registry credentials of the current or previous spec, if the update has none. */
 static void auth_keep(struct control *c, const struct service *s, bool before,
 		      struct service_spec *spec)
 {
@@ -588,17 +275,11 @@ static int service_spec_update(struct control *c, struct service *s,
 		service_sticky_keep(s, &spec);
 	if (c->restored || control_protection_is_undone(c, s, r))
 		control_protection_keep(&s->spec, &spec, &c->answer->warnings);
-	rc = spec_prepare(c, &spec, s->o.id, e);
+	rc = control_spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
 	control_isolation_update(c, &s->spec, &spec);
 	if (rc == 0)
-		rc = size_check(&spec, &s->spec, e);
-	if (rc == 0)
-		rc = control_netpolicy_check(c, &s->spec, &spec, e);
-	if (rc == 0)
-		rc = control_protection_check(c, s, &spec, e);
-	if (rc == 0)
-		rc = features_check(c, &spec, e);
+		rc = control_spec_admit(c, s, &spec, e);
 	if (rc == 0 && strcmp(service_mode_name(&s->spec.mode), service_mode_name(&spec.mode)) != 0)
 		rc = err_set(e, -EINVAL, "the mode of service %s cannot change from %s to %s",
 			     s->spec.name, service_mode_name(&s->spec.mode),
@@ -710,7 +391,7 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	changes_update(c->out, o, &s->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	control_ports_opened_warn(c, (const struct service *)o, &s->spec);
-	service_spec_warn(&s->spec, &c->answer->warnings);
+	control_spec_warn(&s->spec, &c->answer->warnings);
 	return 0;
 }
 

@@ -48,6 +48,11 @@ const void *stack_visible(const struct stack_change *x, enum object_kind kind, c
  */
 bool stack_part_build(struct stack_change *x, enum object_kind kind, const char *name,
 		      struct control_request *part, const struct image_pins *restored);
+/* Builds a part like stack_part_build(), but returns its error instead of reporting it. */
+int stack_part_try(struct stack_change *x, enum object_kind kind, const char *name,
+		   struct control_request *part, const struct image_pins *restored, struct err *e);
+/* Applies the changes from x->staged on to the working view. */
+void stack_stage(struct stack_change *x);
 /* Stages the part's changes and reports its outcome. */
 void stack_part_commit(struct stack_change *x, enum object_kind kind, const char *name,
 		       enum stack_action action);
@@ -56,6 +61,16 @@ void stack_part_commit(struct stack_change *x, enum object_kind kind, const char
  * it, so that the services that use it report their own errors instead.
  */
 void stack_placeholder_stage(struct stack_change *x, enum object_kind kind, const char *name);
+
+/* Checks the external networks, and applies the networks, secrets and configs of x->content. */
+void stack_resources_apply(struct stack_change *x);
+
+/* Removes all members of the stack, and its record. */
+void stack_members_remove(struct stack_change *x);
+/* Removes the services that x->content lacks. A rollback removes only what later versions added. */
+void stack_prune(struct stack_change *x);
+/* Warns once about each service that the files have dropped since the current version. */
+void stack_dropped_services_warn(struct stack_change *x);
 
 /* Returns the stack's service as it was before the request, or NULL. */
 const struct service *stack_service_before(const struct stack_change *x, const char *name);
