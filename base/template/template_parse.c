@@ -1,5 +1,5 @@
 /*
- * The parser for Go templates. See template_tree.h.
+ * Parses the commands and actions of a Go template into a tree. See template_tree.h.
  */
 #include <ctype.h>
 #include <stdlib.h>
@@ -8,92 +8,16 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/template.h"
 #include "base/mem.h"
+#include "base/template/template_reader.h"
 #include "base/template/template_tree.h"
 #include "base/text/utf8.h"
 
 #define LABEL_FIELD TEMPLATE_SERVICE_LABELS "."
 #define LABEL_INDEX "index " TEMPLATE_SERVICE_LABELS " \""
 
-struct reader {
-	struct tpl_tree *tree;
-	const char *original; /* the text before decoding, for messages */
-	char *at, *end;
-	const char *command;        /* where the current command begins */
-	unsigned depth;             /* nesting depth of blocks and parentheses */
-	bool trim;                  /* the previous action ended in "-}}" */
-	bool scope_dot, scope_root; /* whether "." and "$" stand for the scope here */
-	bool has_if;
-	struct err *e;
-};
-
-static void pipe_done(struct tpl_pipe *p);
-
-static void term_done(struct tpl_term *t)
-{
-	free(t->name);
-	json_decref(t->value);
-	if (t->pipe)
-		pipe_done(t->pipe);
-	free(t->pipe);
-	strs_done(&t->fields);
-}
-
-static void pipe_done(struct tpl_pipe *p)
-{
-	LIST_EACH (c, &p->commands) {
-		LIST_EACH (t, &c->terms)
-			term_done(t);
-		free(c->terms.v);
-	}
-	free(p->commands.v);
-	free(p->names[0]);
-	free(p->names[1]);
-	*p = (struct tpl_pipe){0};
-}
-
-static void tpl_nodes_done(struct tpl_nodes *nodes)
-{
-	LIST_EACH (n, &nodes->list) {
-		pipe_done(&n->pipe);
-		tpl_nodes_done(&n->body);
-		tpl_nodes_done(&n->otherwise);
-	}
-	free(nodes->list.v);
-	*nodes = (struct tpl_nodes){0};
-}
-
-void tpl_done(struct tpl_tree *tree)
-{
-	tpl_nodes_done(&tree->nodes);
-	LIST_EACH (nodes, &tree->definitions)
-		tpl_nodes_done(nodes);
-	free(tree->definitions.v);
-	json_decref(tree->names);
-	secret_free(tree->source, tree->len + 1);
-}
-
-static int parse_error(const struct reader *r, const char *why)
-{
-	size_t offset = (size_t)(r->at - r->tree->source), line = 1;
-
-	if (r->at == r->end)
-		return err_set(r->e, -EINVAL, "template parsing error: %s at the end", why);
-	if (!r->tree->scope || !r->tree->scope->secret)
-		return err_set(r->e, -EINVAL, "template parsing error: %s at \"%.*s\"", why,
-			       (int)MIN_OF(r->end - r->at, 60), r->original + offset);
-	for (size_t i = 0; i < offset; i++)
-		line += r->original[i] == '\n';
-	return err_set(r->e, -EINVAL, "template parsing error: %s in line %zu", why, line);
-}
-
-static void syntax_need(struct reader *r, enum template_syntax syntax)
-{
-	r->tree->syntax = MAX_OF(r->tree->syntax, syntax);
-}
-
 static int parse_deeper(struct reader *r)
 {
-	return ++r->depth > LIMIT_TEMPLATE_DEPTH ? parse_error(r, "nesting is too deep") : 0;
+	return ++r->depth > LIMIT_TEMPLATE_DEPTH ? tpl_error(r, "nesting is too deep") : 0;
 }
 
 static void skip_blanks(struct reader *r)
@@ -106,20 +30,11 @@ static bool parse_begins(const struct reader *r, const char *sign)
 	return strncmp(r->at, sign, strlen(sign)) == 0;
 }
 
-static size_t parse_name_length(const char *at)
-{
-	size_t n = 0;
-
-	while (isalnum((unsigned char)at[n]) || at[n] == '_' || (at[n] & 0x80))
-		n++;
-	return n;
-}
-
 static bool takes_word(struct reader *r, const char *word)
 {
 	size_t n = strlen(word);
 
-	if (parse_name_length(r->at) != n || strncmp(r->at, word, n) != 0)
+	if (tpl_name_length(r->at) != n || strncmp(r->at, word, n) != 0)
 		return false;
 	r->at += n;
 	return true;
@@ -131,127 +46,33 @@ static bool at_end(const struct reader *r)
 	return parse_begins(r, "}}") || parse_begins(r, "-}}");
 }
 
-/* Strings and numbers */
+/* Commands */
 
-/* Writes a code point as UTF-8 and advances `*to`. Returns false if it is invalid. */
-static bool code_point_write(unsigned long code, char **to)
-{
-	static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
-	int more = (code > 0x7f) + (code > 0x7ff) + (code > 0xffff);
-
-	if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
-		return false;
-	*(*to)++ = (char)(first[more] | code >> (6 * more));
-	while (more-- > 0)
-		*(*to)++ = (char)(0x80 | ((code >> (6 * more)) & 0x3f));
-	return true;
-}
-
-/* Decodes the rest of \101, \x41, \u0041 or \U00000041. */
-static bool numeric_escape_read(struct reader *r, char **to)
-{
-	size_t n = *r->at == 'x' ? 2 : *r->at == 'u' ? 4 : *r->at == 'U' ? 8 : 3;
-	bool octal = n == 3;
-	char digits[9] = "";
-	unsigned long code;
-
-	syntax_need(r, TEMPLATE_FULL);
-	r->at += !octal;
-	memcpy(digits, r->at, strnlen(r->at, n));
-	if (strspn(digits, octal ? "01234567" : "0123456789abcdefABCDEF") != n)
-		return false;
-	r->at += n;
-	code = strtoul(digits, NULL, octal ? 8 : 16);
-	if (n > 3)
-		return code_point_write(code, to);
-	*(*to)++ = (char)code;
-	return code <= 0xff;
-}
-
-static bool escape_read(struct reader *r, char **to)
-{
-	static const char names[] = "ntr\\\"'abfv", bytes[] = "\n\t\r\\\"'\a\b\f\v";
-	const char *known = *r->at ? strchr(names, *r->at) : NULL;
-
-	if (!known)
-		return numeric_escape_read(r, to);
-	r->at++;
-	*(*to)++ = bytes[known - names];
-	return true;
-}
-
-/* Decodes a literal in double quotes, backquotes or single quotes in place. */
-static int literal_read(struct reader *r, const char **ret, size_t *ret_len)
-{
-	char *start = r->at, *to = start;
-	char quote = *r->at++;
-
-	while (*r->at && *r->at != quote) {
-		char *from = r->at++;
-
-		if (*from == '\r' && quote == '`')
-			continue;
-		if (*from != '\\' || quote == '`') {
-			*to++ = *from;
-		} else if (!escape_read(r, &to)) {
-			r->at = from;
-			return parse_error(r, "unknown escape sequence");
-		}
-	}
-	if (!*r->at) {
-		r->at = start;
-		return parse_error(r, "unterminated string");
-	}
-	r->at++;
-	*to = '\0';
-	*ret = start;
-	*ret_len = (size_t)(to - start);
-	return 0;
-}
+static int pipe_read(struct reader *r, struct tpl_pipe *ret);
 
 static int parse_text_read(struct reader *r, json_t **ret)
 {
 	const char *text = "";
 	size_t len = 0;
 
-	if (literal_read(r, &text, &len) < 0)
+	if (tpl_literal_read(r, &text, &len) < 0)
 		return r->e->code;
 	if (!r->tree->scope && !utf8_is_valid(text, len))
-		return parse_error(r, "string is not valid UTF-8");
+		return tpl_error(r, "string is not valid UTF-8");
 	*ret = json_stringn_nocheck(text, len);
 	return 0;
 }
 
-static int parse_number_read(struct reader *r, json_t **ret)
-{
-	const char *start = r->at;
-	char *end, *real_end;
-	double real = strtod(r->at, &real_end);
-	long long whole;
-
-	errno = 0;
-	whole = strtoll(r->at, &end, 0);
-	if (real_end > end)
-		*ret = json_real(real);
-	else
-		*ret = errno ? NULL : json_integer(whole);
-	r->at = real_end > end ? real_end : end;
-	return *ret && r->at > start && !parse_name_length(r->at)
-		       ? 0
-		       : parse_error(r, "malformed number");
-}
-
-/* Commands */
-
-static int pipe_read(struct reader *r, struct tpl_pipe *ret);
-
-/* Unlike in Go, a field name may contain '-' and '/': ".Networks.my-net", ".Ports.80/tcp". */
+/*
+ * Returns the length of a field name. Unlike in Go, it may contain '-' and '/', as in
+ * ".Networks.my-net" and ".Ports.80/tcp".
+ */
 static size_t field_length(const char *at)
 {
-	size_t n = parse_name_length(at);
+	size_t n = tpl_name_length(at);
 
-	while (n && (at[n] == '-' || at[n] == '/') && parse_name_length(at + n + 1))
-		n += 1 + parse_name_length(at + n + 1);
+	while (n && (at[n] == '-' || at[n] == '/') && tpl_name_length(at + n + 1))
+		n += 1 + tpl_name_length(at + n + 1);
 	return n;
 }
 
@@ -263,7 +84,7 @@ static int parse_fields_read(struct reader *r, struct strs *ret)
 		auto_free char *name = xstrndup(r->at + 1, n);
 
 		if (!n)
-			return parse_error(r, "missing field name");
+			return tpl_error(r, "missing field name");
 		syntax_need(r, TEMPLATE_FULL);
 		strs_add(ret, name);
 		r->at += n + 1;
@@ -281,7 +102,7 @@ static size_t chain_length(const char *at)
 	return n;
 }
 
-/* Takes over `name`. */
+/* Makes the term a field of the scope. Takes ownership of `name`. */
 static void scope_field_set(struct reader *r, struct tpl_term *t, char *name)
 {
 	t->kind = TERM_FIELD;
@@ -300,7 +121,7 @@ static int scope_field_read(struct reader *r, struct tpl_term *t)
 		syntax_need(r, TEMPLATE_FULL);
 	scope_field_set(r, t, n ? xstrndup(r->at + root, n) : xstrdup("."));
 	r->at += n ? n + root : 1;
-	return *r->at == '.' ? parse_error(r, "missing field name") : 0;
+	return *r->at == '.' ? tpl_error(r, "missing field name") : 0;
 }
 
 static int parenthesis_read(struct reader *r, struct tpl_term *t)
@@ -312,7 +133,7 @@ static int parenthesis_read(struct reader *r, struct tpl_term *t)
 		return r->e->code;
 	r->depth--;
 	if (*r->at != ')')
-		return parse_error(r, "missing )");
+		return tpl_error(r, "missing )");
 	r->at++;
 	return 0;
 }
@@ -332,13 +153,13 @@ static int parse_word_read(struct reader *r, struct tpl_term *t)
 			return 0;
 		}
 	t->kind = TERM_FUNCTION;
-	t->name = xstrndup(r->at, parse_name_length(r->at));
+	t->name = xstrndup(r->at, tpl_name_length(r->at));
 	f = tpl_function_find(r->tree->scope, t->name);
 	if (!f && !tpl_scope_function(r->tree->scope, t->name)) {
 		auto_free char *why = xasprintf("unknown function \"%.40s\"", t->name);
 
 		/* Any other word is more likely to be a part of a secret than a function. */
-		return parse_error(r, r->at == r->command ? why : "unknown function");
+		return tpl_error(r, r->at == r->command ? why : "unknown function");
 	}
 	if (!(f && (f->flags & TPL_LOGIC)) && !parse_begins(r, LABEL_INDEX))
 		syntax_need(r, TEMPLATE_FULL);
@@ -352,17 +173,17 @@ static int term_read(struct reader *r, struct tpl_term *t)
 	int rc = 0;
 
 	if (++r->tree->terms > LIMIT_TEMPLATE_OPERANDS)
-		return parse_error(r, "too many operands");
+		return tpl_error(r, "too many operands");
 	if ((c == '.' && r->scope_dot) ||
-	    (c == '$' && r->scope_root && !parse_name_length(r->at + 1)))
+	    (c == '$' && r->scope_root && !tpl_name_length(r->at + 1)))
 		return scope_field_read(r, t);
-	if (c == '.' && !parse_name_length(r->at + 1)) {
+	if (c == '.' && !tpl_name_length(r->at + 1)) {
 		r->at++;
 		return 0;
 	}
 	if (c == '$') {
 		t->kind = TERM_VARIABLE;
-		t->name = xstrndup(r->at, 1 + parse_name_length(r->at + 1));
+		t->name = xstrndup(r->at, 1 + tpl_name_length(r->at + 1));
 		r->at += strlen(t->name);
 	} else if (c == '(') {
 		rc = parenthesis_read(r, t);
@@ -371,11 +192,11 @@ static int term_read(struct reader *r, struct tpl_term *t)
 		return parse_text_read(r, &t->value);
 	} else if (isdigit((unsigned char)c) || c == '-' || c == '+') {
 		t->kind = TERM_VALUE;
-		return parse_number_read(r, &t->value);
-	} else if (parse_name_length(r->at)) {
+		return tpl_number_read(r, &t->value);
+	} else if (tpl_name_length(r->at)) {
 		return parse_word_read(r, t);
 	} else if (c != '.') {
-		return parse_error(r, "expected an expression");
+		return tpl_error(r, "expected an expression");
 	}
 	return rc < 0 ? rc : parse_fields_read(r, &t->fields);
 }
@@ -392,7 +213,7 @@ static int command_read(struct reader *r, struct tpl_command *ret)
 			return r->e->code;
 		t->length = (size_t)(r->at - start);
 	}
-	return ret->terms.n ? 0 : parse_error(r, "missing command");
+	return ret->terms.n ? 0 : tpl_error(r, "missing command");
 }
 
 /* Parses an optional "$x :=", "$x =" or "$i, $x :=" at the start of a pipeline. */
@@ -403,7 +224,7 @@ static void names_read(struct reader *r, struct tpl_pipe *ret)
 	size_t n = 0;
 
 	while (n < 2 && *r->at == '$') {
-		size_t len = 1 + parse_name_length(r->at + 1);
+		size_t len = 1 + tpl_name_length(r->at + 1);
 
 		names[n++] = xstrndup(r->at, len);
 		r->at += len;
@@ -438,8 +259,8 @@ static void label_index_fold(struct reader *r, struct tpl_command *c)
 	free(t[0].name);
 	scope_field_set(r, &t[0], xasprintf(LABEL_FIELD "%s", key));
 	t[0].length = t[2].length;
-	term_done(&t[1]);
-	term_done(&t[2]);
+	tpl_term_done(&t[1]);
+	tpl_term_done(&t[2]);
 	c->terms.n = 1;
 }
 
@@ -467,7 +288,7 @@ static int end_read(struct reader *r)
 	r->trim = *r->at == '-';
 	r->at += r->trim;
 	if (!parse_begins(r, "}}"))
-		return parse_error(r, *r->at ? "}} is missing" : "unclosed action: no }}");
+		return tpl_error(r, *r->at ? "}} is missing" : "unclosed action: no }}");
 	r->at += 2;
 	return 0;
 }
@@ -510,7 +331,7 @@ static int parse_block_read(struct reader *r, struct tpl_node *n)
 		}
 	}
 	r->depth--;
-	return stop == STOP_END ? 0 : parse_error(r, "{{end}} is missing");
+	return stop == STOP_END ? 0 : tpl_error(r, "{{end}} is missing");
 }
 
 /* Parses the name and the optional argument after "template", "block" or "define". */
@@ -522,8 +343,8 @@ static int invocation_read(struct reader *r, struct tpl_node *n, bool has_argume
 	n->kind = TPL_TEMPLATE;
 	skip_blanks(r);
 	if (*r->at != '"' && *r->at != '`')
-		return parse_error(r, "expected the name of a template in quotes");
-	if (literal_read(r, &n->bytes, &n->len) < 0)
+		return tpl_error(r, "expected the name of a template in quotes");
+	if (tpl_literal_read(r, &n->bytes, &n->len) < 0)
 		return r->e->code;
 	skip_blanks(r);
 	if (has_argument && !at_end(r) && pipe_read(r, &n->pipe) < 0)
@@ -543,7 +364,7 @@ static int definition_read(struct reader *r, struct tpl_node *n, bool has_argume
 	if (parse_deeper(r) < 0 || invocation_read(r, n, has_argument) < 0)
 		return r->e->code;
 	if (json_object_get(tree->names, n->bytes))
-		return parse_error(r, "a template is defined twice");
+		return tpl_error(r, "a template is defined twice");
 	r->scope_dot = r->scope_root = false;
 	rc = nodes_read(r, &body, &stop);
 	r->scope_dot = outer.scope_dot;
@@ -554,7 +375,7 @@ static int definition_read(struct reader *r, struct tpl_node *n, bool has_argume
 	json_object_set_new_nocheck(tree->names, n->bytes,
 				    json_integer((json_int_t)tree->definitions.n));
 	*LIST_ADD(&tree->definitions) = body;
-	return rc < 0 || stop == STOP_END ? rc : parse_error(r, "{{end}} is missing");
+	return rc < 0 || stop == STOP_END ? rc : tpl_error(r, "{{end}} is missing");
 }
 
 /* Returns the name of the field if that is all that the `n` bytes of an action have, or NULL. */
@@ -634,7 +455,7 @@ static int comment_skip(struct reader *r)
 	char *end = strstr(r->at, "*/");
 
 	if (!end)
-		return parse_error(r, "unclosed comment");
+		return tpl_error(r, "unclosed comment");
 	r->at = end + 2;
 	return end_read(r);
 }
@@ -716,7 +537,7 @@ int tpl_parse(const char *text, size_t n, struct tpl_tree *tree, struct err *e)
 	r.end = r.at + n;
 	rc = nodes_read(&r, &tree->nodes, &stop);
 	if (rc == 0 && stop != STOP_TEXT_END)
-		rc = parse_error(&r, "unexpected {{end}} or {{else}}");
+		rc = tpl_error(&r, "unexpected {{end}} or {{else}}");
 	if (tree->syntax == TEMPLATE_CONDITIONS && !r.has_if)
 		tree->syntax = TEMPLATE_FULL;
 	return rc;

@@ -84,6 +84,7 @@ struct tpl_tree {
 /* Parses the `n` bytes of `text`. Returns 0 or -EINVAL. Call tpl_done() in either case. */
 int tpl_parse(const char *text, size_t n, struct tpl_tree *tree, struct err *e);
 void tpl_done(struct tpl_tree *tree);
+void tpl_term_done(struct tpl_term *t);
 
 /* A run-time value, which may be missing. */
 struct tpl_value {
