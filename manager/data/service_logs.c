@@ -1,29 +1,23 @@
 /*
- * Merges the logs of a service's tasks; see service_logs.h.
+ * Merges the log entries of several nodes by time; see service_logs.h.
  *
- * A part is one data stream from one node. There is one per node at the start, and each later task
- * gets its own. Each task's read position is derived from the entries received, so a part that
- * reconnects neither loses nor duplicates an entry.
+ * A part is one data stream from one node. Each task's read position is derived from the entries
+ * received, so a part that reconnects neither loses nor duplicates an entry.
  */
 #include "manager/data/service_logs.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
 
 #include "base/limits/swarm/service.h"
-#include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/data/service_logs_impl.h"
 #include "manager/member/member.h"
-#include "manager/store/history.h"
 #include "model/swarm/service.h"
-#include "model/value/log_driver.h"
 #include "model/wire/log_archive.h"
-#include "model/wire/log_search.h"
 
 #define CHECK_MS 250 /* how often unconnected parts are checked */
 #define MISSING_MAX (16u << 10)
@@ -93,7 +87,10 @@ static bool is_abandoned(const struct service_logs *l)
 	return s && s->one_off && !task_is_wanted(t);
 }
 
-/* When following, a missing node is waited for as long as its tasks may still produce output. */
+/*
+ * Returns whether the reader has given up on a missing part. When following, it waits for as long
+ * as the tasks may still produce output.
+ */
 static bool is_hopeless(const struct service_logs *l, const struct part *p)
 {
 	if (!p->missing)
@@ -210,7 +207,7 @@ struct data_task *logs_part_task(const struct part *p, const char *task)
 	return NULL;
 }
 
-/* Returns false if the entry is not one that the part should deliver. */
+/* Advances the read position past an entry. Returns false if the part must not deliver it. */
 static bool position_note(struct part *p, const struct data_entry *d)
 {
 	struct data_task *t;
@@ -330,7 +327,7 @@ static void part_free(struct part *p)
 	free(p);
 }
 
-/* Selecting tasks */
+/* The set of parts */
 
 void logs_services_list(const struct service_logs *l, struct strs *ret)
 {
@@ -355,14 +352,6 @@ struct part *logs_part_of(const struct service_logs *l, const char *node)
 	return p;
 }
 
-static bool is_read(const struct service_logs *l, const char *task)
-{
-	for (const struct part *p = l->parts; p; p = p->next)
-		if (logs_part_task(p, task))
-			return true;
-	return false;
-}
-
 struct part *logs_part_new(struct service_logs *l, const char *node)
 {
 	struct part *p = xcalloc(1, sizeof *p);
@@ -382,139 +371,6 @@ struct part *logs_part_new(struct service_logs *l, const char *node)
 	r->tail = r->all ? 0 : (uint64_t)l->options.tail;
 	r->until = l->options.until_ns;
 	return p;
-}
-
-static void logs_part_add(struct service_logs *l, struct part *p, const struct task *task)
-{
-	struct data_task *t = LIST_ADD(&p->pending.request.tasks);
-
-	if (!p->pending.request.archive) /* the node may have removed the task by then */
-		p->pending.request.archive = xcalloc(1, sizeof(struct archive_query));
-	t->task = xstrdup(task->o.id);
-	t->since = l->options.since_ns;
-	t->final = task_state_final(task->status.state);
-	l->n_tasks++;
-}
-
-/* Tells the node that the task has ended, so it stops waiting for a container to be created. */
-static void task_final(struct service_logs *l, const char *task)
-{
-	for (struct part *p = l->parts; p; p = p->next)
-		LIST_EACH (t, &p->pending.request.tasks) {
-			auto_buf bytes = BUF_INIT(LIMIT_FRAME);
-
-			if (t->final || strcmp(t->task, task) != 0)
-				continue;
-			t->final = true;
-			if (p->stream && tlv_write(&data_task_table, t, &bytes) == 0)
-				(void)stream_send_copy(p->stream, DATA_TASK_FINAL, bytes.p,
-						       bytes.len);
-			logs_pump_soon(l);
-		}
-}
-
-static bool logs_has_node(const struct task *t)
-{
-	return str_is_set(t->node) && t->status.state >= TASK_ASSIGNED;
-}
-
-/* Creates one part per node for the tasks that exist at the start. */
-static void tasks_begin(struct service_logs *l)
-{
-	const struct store *store = manager_store(l->manager);
-	const struct task *t;
-	struct store_walk w;
-
-	if (l->task) {
-		t = store_task(store, l->task);
-		if (t && logs_has_node(t))
-			logs_part_add(l, logs_part_new(l, t->node), t);
-		return;
-	}
-	store_walk_service_tasks(&w, store, l->service);
-	while ((t = store_walk_next(&w))) {
-		struct part *p;
-
-		if (!logs_has_node(t))
-			continue;
-		p = logs_part_of(l, t->node);
-		logs_part_add(l, p ? p : logs_part_new(l, t->node), t);
-	}
-}
-
-static void task_later(struct service_logs *l, const struct task *t)
-{
-	struct part *p;
-
-	if (l->task ? strcmp(t->o.id, l->task) != 0
-		    : !t->service || strcmp(t->service, l->service) != 0)
-		return;
-	if (!logs_has_node(t) || l->n_tasks >= LIMIT_LOG_TASKS || is_read(l, t->o.id))
-		return;
-	p = logs_part_new(l, t->node);
-	p->caught_up = true; /* a new task has no backlog to wait for */
-	logs_part_add(l, p, t);
-	logs_part_request(p);
-}
-
-static void logs_on_changed(void *arg, const struct object *old, const struct object *cur)
-{
-	struct service_logs *l = arg;
-	const struct object *o = cur ? cur : old;
-
-	if (!l->options.follow)
-		return;
-	if (o->kind == KIND_TASK) {
-		if (!cur || task_state_final(((const struct task *)cur)->status.state))
-			task_final(l, o->id);
-		if (cur)
-			task_later(l, (const struct task *)cur);
-	}
-	if (o->kind == KIND_SERVICE && l->service && strcmp(o->id, l->service) == 0 &&
-	    (!cur || object_is_going(cur))) {
-		l->gone = true;
-		logs_pump_soon(l);
-	}
-}
-
-static bool logs_is_denied(const struct service_logs *l)
-{
-	const struct store *store = manager_store(l->manager);
-	const struct object *o;
-
-	if (!access_is_scoped(l->options.token) || l->options.removed)
-		return false;
-	o = l->service ? store_get(store, KIND_SERVICE, l->service)
-		       : store_get(store, KIND_TASK, l->task);
-	return o && !access_sees(l->options.token, store, o);
-}
-
-static void logs_on_applied(void *arg, uint64_t version, bool swapped)
-{
-	struct service_logs *l = arg;
-	const struct task *t;
-	struct store_walk w;
-
-	(void)version;
-	if (logs_is_denied(l)) {
-		l->denied = true;
-		logs_pump_soon(l);
-	}
-	if (!swapped || !l->options.follow)
-		return;
-	for (struct part *p = l->parts; p; p = p->next)
-		LIST_EACH (at, &p->pending.request.tasks) {
-			t = store_task(manager_store(l->manager), at->task);
-			if (!t || task_state_final(t->status.state))
-				task_final(l, at->task);
-		}
-	if (l->task && (t = store_task(manager_store(l->manager), l->task)))
-		task_later(l, t);
-	if (!l->service)
-		return;
-	store_walk_service_tasks(&w, manager_store(l->manager), l->service);
-	while ((t = store_walk_next(&w)))
-		task_later(l, t);
 }
 
 static bool is_discovering(const struct part *p)
@@ -599,98 +455,9 @@ struct service_logs *logs_new(struct manager *m, const struct service_logs_optio
 
 /* Public functions */
 
-struct service_logs *service_logs(struct manager *m, const char *service, const char *task,
-				  const struct service_logs_options *options,
-				  const struct service_logs_ops *ops, void *arg, struct err *e)
-{
-	const struct store_watch watch = {.changed = logs_on_changed, .applied = logs_on_applied};
-	struct service_logs *l;
-
-	if (service && store_service_task_count(manager_store(m), service) > LIMIT_LOG_TASKS) {
-		(void)err_set(e, -E2BIG,
-			      "service %s has more than %d tasks: request the logs of a single "
-			      "task instead",
-			      service, LIMIT_LOG_TASKS);
-		return NULL;
-	}
-	l = logs_new(m, options, ops, arg, &watch);
-	l->service = xstrdup(service);
-	l->task = xstrdup(task);
-	l->on_missing = removed_part_on_missing;
-	if (!options->removed)
-		tasks_begin(l);
-	if (!task)
-		removed_parts_add(l);
-	for (struct part *p = l->parts; p; p = p->next)
-		logs_part_request(p);
-	return l;
-}
-
 void service_logs_stop(struct service_logs *l)
 {
 	l->stopped = true;
-}
-
-/* Returns whether the task's log driver stores nothing. A node's own default is not known here. */
-static bool logs_are_discarded(const struct store *store, const char *task)
-{
-	const struct task *t = store_task(store, task);
-	const struct template *tpl =
-		t ? store_template(store, t->service, t->template_version) : NULL;
-	const struct log_driver *known;
-	const struct driver *d;
-
-	if (!tpl)
-		return false;
-	d = tpl->spec.log_driver ? tpl->spec.log_driver : t->log_driver;
-	known = d ? log_driver_find(d->name) : NULL;
-	if (!known || !known->forwards)
-		return known && known->kind == LOG_KIND_NONE;
-	return strspn(str_or_empty(strmap_get(&d->options, "cache-disabled")), "1tT") > 0;
-}
-
-static void logs_gap_add(const struct part *p, uint64_t tasks, const char *reason, const char *why,
-			 struct log_search *ret)
-{
-	const struct node *n = store_node(manager_store(p->logs->manager), p->node);
-	const char *name =
-		n && str_is_set(n->description.hostname) ? n->description.hostname : p->node;
-	auto_free char *what = tasks ? xasprintf("%" PRIu64 " task%s", tasks, tasks == 1 ? "" : "s")
-				     : xstrdup("removed tasks");
-
-	*LIST_ADD(&ret->gaps) =
-		(struct log_gap){.node = xstrdup(p->node),
-				 .tasks = tasks,
-				 .reason = xstrdup(reason),
-				 .message = xasprintf("%s on node %s: %s", what, name, why)};
-}
-
-int service_logs_coverage(const struct service_logs *l, struct log_search *ret, struct err *e)
-{
-	if (l->failed)
-		return err_set(e, -ESHUTDOWN, "the manager is shutting down");
-	if (l->denied)
-		return err_set(e, -ENOENT, "the service has moved to another stack");
-	ret->tasks = l->n_tasks;
-	for (const struct part *p = l->parts; p; p = p->next) {
-		uint64_t all = p->pending.request.tasks.n, discarded = 0;
-
-		LIST_EACH (t, &p->pending.request.tasks)
-			discarded += logs_are_discarded(manager_store(l->manager), t->task);
-		ret->tasks += p->discovered;
-		if (p->missing && removed_part_is_optional(p))
-			continue;
-		if (p->missing && !p->ended)
-			logs_gap_add(p, all, "unreachable", "the node is not reachable", ret);
-		else if (l->timed_out && (p->first || !p->ended))
-			logs_gap_add(p, all, "timeout", "the search reached its time limit", ret);
-		else if (p->unreadable > discarded)
-			logs_gap_add(p, MIN_OF(p->unreadable, all), "unreadable", p->unreadable_why,
-				     ret);
-		else if (discarded)
-			logs_gap_add(p, discarded, "no-log", "the log driver keeps no lines", ret);
-	}
-	return 0;
 }
 
 void service_logs_close(struct service_logs *l)

@@ -1,6 +1,6 @@
 /*
- * The state of a merged log. service_logs.c merges it, and selects the parts for a service's tasks.
- * proxy_logs.c selects those for the proxy's access log, and removed_logs.c for removed tasks.
+ * The state of a merged log. service_logs.c merges it. task_logs.c selects the parts for a
+ * service's tasks, proxy_logs.c for the proxy's access log, and removed_logs.c for removed tasks.
  */
 #pragma once
 
