@@ -596,6 +596,11 @@ static bool database_has_stopped(void)
 	return !life_container(db, NULL);
 }
 
+static bool never(void)
+{
+	return false;
+}
+
 static void step_scale_to_zero(void)
 {
 	bool promised = settle_fully() && failover_is_promised();
@@ -606,7 +611,10 @@ static void step_scale_to_zero(void)
 		(void)life_scale(worker, 0);
 	(void)await(both ? writers_have_stopped : database_has_stopped, SETTLE_US);
 	life.last_copy_is_due = promised && chance(60);
-	time_pass(life.last_copy_is_due ? LAST_COPY_US : random_in(SECOND, 3 * SECOND));
+	if (life.last_copy_is_due)
+		(void)await(never, LAST_COPY_US); /* only a leader can order the copy */
+	else
+		time_pass(random_in(SECOND, 3 * SECOND));
 	if (chance(70))
 		home_lose(life.last_copy_is_due, false);
 	life.last_copy_is_due = false;
