@@ -5,6 +5,7 @@
  * first task reaches its agent. It runs one manager and then three, all in this process, with Raft
  * logs on disk and TLS streams. The output is "name value unit" lines.
  */
+#define REAL_TIME /* see unit/simulated_time.h */
 #include "unit/whole/rig.h"
 
 #define IN_FLIGHT 8

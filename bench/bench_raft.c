@@ -5,6 +5,8 @@
  *
  * usage: bench_raft [--dir DIR] [--seconds N] [--kills N]
  */
+#define REAL_TIME /* see unit/simulated_time.h */
+
 #include <fcntl.h>
 #include <getopt.h>
 #include <signal.h>

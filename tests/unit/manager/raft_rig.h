@@ -2,7 +2,8 @@
  * Real Raft nodes with real disks, for unit tests and benchmarks.
  *
  * The nodes share one process and event loop, and are connected in memory. The replicated state is
- * an append-only byte string. Include this file only once per program.
+ * an append-only byte string. Time is simulated (simulated_time.h). Include this file only once per
+ * program.
  */
 #pragma once
 
@@ -22,6 +23,7 @@
 #include "manager/raft/raft_node.h"
 #include "manager/replica/proposer.h"
 #include "manager/world/world_uv.h"
+#include "unit/simulated_time.h"
 
 #define RIG_NODES 3
 #define RIG_STATE_MAX (64u << 20)
@@ -311,8 +313,7 @@ static void rig_stop(struct rig *r, unsigned place)
 	rig_hang_up(r, place);
 	if (n->raft)
 		raft_node_close(TAKE_PTR(n->raft), rig_closed, n);
-	while (!n->closed)
-		(void)uv_run(&r->loop, UV_RUN_ONCE);
+	LOOP_AWAIT(&r->loop, n->closed);
 	if (n->proposer) {
 		proposer_attach(n->proposer, NULL);
 		proposer_free(TAKE_PTR(n->proposer));
@@ -323,6 +324,7 @@ static void rig_stop(struct rig *r, unsigned place)
 
 static void rig_init(struct rig *r, const char *dir)
 {
+	time_simulate();
 	memset(r, 0, sizeof(*r));
 	(void)uv_loop_init(&r->loop);
 	(void)uv_idle_init(&r->loop, &r->idle);
@@ -350,7 +352,7 @@ static void rig_done(struct rig *r)
 	rig_deliver(&r->idle);
 	uv_close((uv_handle_t *)&r->idle, NULL);
 	uv_close((uv_handle_t *)&r->pump, NULL);
-	(void)uv_run(&r->loop, UV_RUN_DEFAULT);
+	LOOP_AWAIT(&r->loop, !uv_loop_alive(&r->loop));
 	(void)uv_loop_close(&r->loop);
 	seal_key_unref(r->key);
 }
@@ -363,14 +365,12 @@ static void rig_wake(uv_timer_t *t)
 
 static bool rig_until(struct rig *r, bool (*done)(struct rig *r), unsigned ms)
 {
-	uint64_t end = clock_mono_ms() + ms;
 	uv_timer_t timer;
 	bool ok;
 
 	(void)uv_timer_init(&r->loop, &timer);
 	(void)uv_timer_start(&timer, rig_wake, 5, 5);
-	while (!(ok = done(r)) && clock_mono_ms() < end)
-		(void)uv_run(&r->loop, UV_RUN_ONCE);
+	ok = LOOP_WAIT(&r->loop, done(r), ms);
 	uv_close((uv_handle_t *)&timer, NULL);
 	(void)uv_run(&r->loop, UV_RUN_NOWAIT);
 	return ok;

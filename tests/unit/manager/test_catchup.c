@@ -15,8 +15,9 @@
 #include "manager/raft/raft_disk.h"
 #include "manager/replica/replica.h"
 #include "manager/world/world_uv.h"
+#include "unit/simulated_time.h"
+#include "unit/timing.h"
 
-#define HANG_S 120
 #define FILLER_BATCH 5000
 
 static uv_loop_t loop;
@@ -40,9 +41,7 @@ bool __wrap_controller_derive(struct controller *const *controllers, size_t n,
 	return held || __real_controller_derive(controllers, n, s, at);
 }
 
-#define RUN_UNTIL(condition) \
-	while (!(condition)) \
-	(void)uv_run(&loop, UV_RUN_ONCE)
+#define RUN_UNTIL(condition) assert_true(LOOP_WAIT(&loop, condition, TEST_DEADLINE_MS))
 
 static void leader_start(bool bootstrap)
 {
@@ -192,7 +191,7 @@ static void writes_wait_while_the_backlog_is_full(void **state)
 
 static int setup(void **state)
 {
-	(void)alarm(HANG_S);
+	time_simulate();
 	held = false;
 	dir = xstrdup("/tmp/shoal-catchup-XXXXXX");
 	assert_non_null(mkdtemp(dir));
@@ -205,7 +204,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	leader_stop();
-	(void)uv_run(&loop, UV_RUN_DEFAULT);
+	RUN_UNTIL(!uv_loop_alive(&loop));
 	seal_key_unref(key);
 	assert_int_equal(dir_remove(AT_FDCWD, dir, NULL), 0);
 	free(dir);

@@ -25,7 +25,6 @@ static int setup(void **state)
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-backlog-XXXXXX");
 	assert_non_null(mkdtemp(dir));
 	rig_init(&group, dir);
-	group.options.election_ms = 5000; /* no election may interrupt, however busy the host is */
 	for (unsigned i = 0; i < RIG_NODES; i++)
 		assert_ok(rig_start(&group, i, i == 0, &e), &e);
 	assert_true(rig_until(&group, rig_is_formed, TEST_DEADLINE_MS));
@@ -52,12 +51,10 @@ static int teardown(void **state)
 /* Restarts the follower, and partitions it as soon as it has heard of the commit index. */
 static void restart_with_backlog(void)
 {
-	uint64_t end = clock_mono_ms() + TEST_DEADLINE_MS;
 	struct err e = ERR_INIT;
 
 	assert_ok(rig_start(&group, 2, false, &e), &e);
-	while (!follower->state.len && clock_mono_ms() < end)
-		(void)uv_run(&group.loop, UV_RUN_ONCE);
+	assert_true(LOOP_WAIT(&group.loop, follower->state.len > 0, TEST_DEADLINE_MS));
 	assert_in_range(follower->state.len, 1, ENTRIES * ENTRY_BYTES / 2);
 	follower->cut = true;
 }

@@ -151,8 +151,7 @@ static raft_index load(void)
 			disk_loaded_free(snapshot, entries, n);
 		}
 		io->close(io, on_closed);
-		while (!closed)
-			(void)uv_run(&rig.loop, UV_RUN_ONCE);
+		LOOP_AWAIT(&rig.loop, closed);
 	}
 	raft_disk_free(disk);
 	assert_int_equal(dir_remove(AT_FDCWD, place, NULL), 0);

@@ -39,10 +39,8 @@ static void a_newer_log_wins_against_a_higher_term(void **state)
 	assert_true(rig_until(&r, rig_is_formed, TEST_DEADLINE_MS));
 	behind = &r.nodes[2];
 	behind->cut = true;
-	do { /* a busy host can cause an election, which fails the write */
-		assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
-		ahead = rig_leader(&r);
-	} while (rig_put(&r, ahead, "x", 1, TEST_DEADLINE_MS) < 0);
+	ahead = rig_leader(&r);
+	assert_int_equal(rig_put(&r, ahead, "x", 1, TEST_DEADLINE_MS), 0);
 	lost = &r.nodes[1 - ahead->place];
 	term_raise(behind, lost, raft_node_term(ahead->raft) + 100);
 	rig_stop(&r, lost->place);

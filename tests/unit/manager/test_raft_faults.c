@@ -60,7 +60,6 @@ static bool injected(enum kind kind)
 	return left == 0 || (left < 0 && inject_on);
 }
 
-#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
 #define FAIL_WITH(kind)               \
 	do {                          \
 		if (injected(kind)) { \
@@ -134,18 +133,13 @@ int open64(const char *path, int flags, ...)
 }
 
 /* Intercepts libraft's asynchronous writes. */
-long syscall(long number, ...)
+static long syscall_inject(long number, const long a[SYSCALL_ARGUMENTS])
 {
-	long a[6], rc;
-	va_list args;
+	long rc;
 
-	va_start(args, number);
-	for (unsigned i = 0; i < 6; i++)
-		a[i] = va_arg(args, long);
-	va_end(args);
 	if (number == SYS_io_submit)
 		FAIL_WITH(SUBMIT);
-	rc = REAL(syscall)(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+	rc = syscall_forward(number, a);
 	if (number == SYS_io_getevents && rc > 0 && injected(WRITE_DONE))
 		((struct io_event *)a[3])->res = -EIO;
 	return rc;
@@ -366,5 +360,6 @@ int main(void)
 	outcome = mmap(NULL, sizeof(*outcome), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 		       -1, 0);
 	key = seal_key_new();
+	syscall_next = syscall_inject;
 	return RUN_TESTS(tests);
 }

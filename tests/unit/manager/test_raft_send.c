@@ -219,7 +219,7 @@ static double turn_ms(struct rig *rig)
 	struct timespec from, to;
 
 	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &from);
-	(void)uv_run(&rig->loop, UV_RUN_ONCE);
+	loop_step(&rig->loop);
 	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &to);
 	return (double)(to.tv_sec - from.tv_sec) * 1e3 + (double)(to.tv_nsec - from.tv_nsec) / 1e6;
 }
@@ -232,9 +232,10 @@ static void what_was_sent_is_let_go_beside_the_loop(void **state)
 	add(1);
 	assert_true(rig_until(&group, one_is_restored, TEST_DEADLINE_MS));
 	assert_non_null(group.nodes[0].raft->send.source);
-	while (group.nodes[0].raft->send.source) {
+	for (int64_t began = real_seconds(); group.nodes[0].raft->send.source;) {
 		double ms = turn_ms(&group);
 
+		hang_check(began, __FILE__, __LINE__);
 		longest = MAX_OF(longest, ms);
 	}
 	print_message("the longest turn took %.1f ms\n", longest);

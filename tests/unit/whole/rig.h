@@ -2,8 +2,8 @@
  * Test rig that runs a whole cluster on one event loop.
  *
  * The managers use real Raft logs and real mTLS streams on 127.0.0.1. The agents have real sessions
- * but a fake worker, which reports a task as running at once. The tests in this directory and the
- * manager benchmarks use the rig.
+ * but a fake worker, which reports a task as running at once. The tests in this directory use the
+ * rig in simulated time (simulated_time.h), and the manager benchmarks in real time.
  */
 #pragma once
 
@@ -373,6 +373,7 @@ static inline struct rig *rig_new_with(const struct raft_node_options *raft)
 	struct node *self;
 	struct host *h;
 
+	time_simulate();
 	(void)uv_loop_init(&r->loop);
 	(void)uv_timer_init(&r->loop, &r->tick);
 	(void)uv_timer_start(&r->tick, rig_tick, 5, 5);
@@ -436,7 +437,7 @@ static inline void rig_done(struct rig *r)
 		pkey_unref(h->key);
 	}
 	uv_close((uv_handle_t *)&r->tick, NULL);
-	(void)uv_run(&r->loop, UV_RUN_DEFAULT);
+	RIG_UNTIL(r, !uv_loop_alive(&r->loop));
 	assert_int_equal(uv_loop_close(&r->loop), 0);
 	seal_key_unref(r->key);
 	(void)dir_remove(AT_FDCWD, r->dir, &e);

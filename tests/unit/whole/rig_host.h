@@ -27,6 +27,7 @@
 #include "manager/ca/ca.h"
 #include "manager/world/world_uv.h"
 #include "model/wire/join.h"
+#include "unit/simulated_time.h"
 #include "unit/timing.h"
 
 #define RIG_HOSTS 8
@@ -93,14 +94,7 @@ static inline void rig_tick(uv_timer_t *t)
 }
 
 /* Runs the loop until the condition holds. Evaluates to false on timeout. */
-#define RIG_TRY(r, condition, ms)                                      \
-	({                                                             \
-		uint64_t end_ = clock_mono_ms() + (ms);                \
-		bool ok_;                                              \
-		while (!(ok_ = (condition)) && clock_mono_ms() < end_) \
-			(void)uv_run(&(r)->loop, UV_RUN_ONCE);         \
-		ok_;                                                   \
-	})
+#define RIG_TRY(r, condition, ms) LOOP_WAIT(&(r)->loop, condition, ms)
 #define RIG_UNTIL(r, condition)                                                            \
 	do {                                                                               \
 		if (!RIG_TRY(r, condition, RIG_WAIT_MS))                                   \

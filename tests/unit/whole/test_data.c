@@ -247,7 +247,7 @@ static void entries_that_wait(void **state)
 	while (clock_mono_ms() < end && d[0].sent < 4096) {
 		if (send_entry(&d[0], w[0]->tasks[0].id, 1000 + d[0].sent, ENTRY_BYTES))
 			end = clock_mono_ms() + 1000; /* timing: as above */
-		(void)uv_run(&r->loop, UV_RUN_NOWAIT);
+		loop_step(&r->loop);
 	}
 	assert_in_range(d[0].sent, LIMIT_LOG_QUEUE / ENTRY_BYTES, 4095);
 	assert_int_equal(g.entries, 0);

@@ -242,12 +242,6 @@ static void test_restart(void **state)
 	rig_done(r);
 }
 
-/* Lets time pass without running the event loop. The stall is the test's input. */
-static void wait_stalled(int64_t ns)
-{
-	(void)usleep((useconds_t)(ns / 1000));
-}
-
 /* The agent shares the stalled event loop with its manager, as it does on a manager's node. */
 static void a_stalled_agent_keeps_its_session(void **state)
 {
@@ -257,7 +251,7 @@ static void a_stalled_agent_keeps_its_session(void **state)
 
 	(void)state;
 	RIG_UNTIL(r, w->completes == 1);
-	wait_stalled(4 * r->heartbeat_ns);
+	clock_advance(4 * r->heartbeat_ns / NS_PER_MS); /* the loop does not run meanwhile */
 	a = host_create(m, "web", 1);
 	assert_ok(a.status, &a.e);
 	RIG_UNTIL(r, tasks_running(m, "web", w->node) == 1);

@@ -67,13 +67,13 @@ static void test_followers_serve(void **state)
 		struct asked a, barrier;
 
 		(void)snprintf(name, sizeof name, "b%u", i);
-		a = create_anyhow(&r->hosts[0], name, 0);
+		a = host_create(&r->hosts[0], name, 0);
 		assert_ok(a.status, &a.e);
-		RIG_UNTIL(r, (barrier = barrier_of(follower)).status != -EHOSTUNREACH);
+		barrier = barrier_of(follower);
 		assert_ok(barrier.status, &barrier.e);
 		assert_non_null(service_of(follower, name));
 	}
-	assert_int_equal(create_anyhow(follower, "b1", 0).status, -EEXIST);
+	assert_int_equal(host_create(follower, "b1", 0).status, -EEXIST);
 	assert_int_equal(manager_reachability(follower->manager, r->hosts[1].node),
 			 REACHABILITY_REACHABLE);
 	rig_done(r);
@@ -334,29 +334,34 @@ static void test_managers_leave(void **state)
 	rig_done(r);
 }
 
+/* Lets a new manager leave after some iterations of the loop. Returns whether it had a vote. */
+static bool new_manager_leave(unsigned iterations)
+{
+	struct rig *r = rig_new();
+	struct host *m = &r->hosts[0], *h = host_new(r, 1);
+	struct asked a;
+	bool promoted;
+
+	assert_int_equal(host_join(h, m, r->manager_token), 0);
+	host_open(h);
+	while (iterations-- > 0)
+		loop_step(&r->loop);
+	promoted = voters_of(m) == 2;
+	leave(r, h);
+	a = create_anyhow(m, "after", 0);
+	assert_ok(a.status, &a.e);
+	assert_int_equal(store_node(manager_store(m->manager), h->node)->spec.role, ROLE_WORKER);
+	assert_int_equal(voters_of(m), 1);
+	rig_done(r);
+	return promoted;
+}
+
 /* A new manager may leave at any point, even during its promotion, without blocking the others. */
 static void test_new_managers_leave(void **state)
 {
-	static const unsigned pause_ms[] = {0, 5, 20, 40, 60, 90, 150};
-	struct rig *r = rig_new();
-	struct asked a;
-
 	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(pause_ms); i++) {
-		struct host *h = host_new(r, 1 + i);
-
-		assert_int_equal(host_join(h, &r->hosts[0], r->manager_token), 0);
-		host_open(h);
-		if (pause_ms[i])
-			RIG_RUN_MS(r, pause_ms[i]);
-		leave(r, h);
-		a = create_anyhow(&r->hosts[0], h->node, 0);
-		assert_ok(a.status, &a.e);
-		assert_int_equal(store_node(manager_store(r->hosts[0].manager), h->node)->spec.role,
-				 ROLE_WORKER);
-	}
-	assert_int_equal(voters_of(&r->hosts[0]), 1);
-	rig_done(r);
+	for (unsigned iterations = 0; !new_manager_leave(iterations); iterations += 3)
+		assert_true(iterations < 1000);
 }
 
 /* The leader sends nothing to a manager without a vote, so that may know no leader by the end. */
@@ -429,22 +434,16 @@ static void test_a_silent_manager_counts_for_nothing(void **state)
 {
 	struct rig *r = rig_three();
 	struct raft_node *silent = manager_raft(r->hosts[2].manager);
-	const char *other = NULL;
-	struct host *leader;
+	const char *other = r->hosts[1].node;
+	struct host *leader = &r->hosts[0];
 	struct asked a;
 
 	(void)state;
 	silent->started = false; /* makes it drop all Raft messages */
-	/* With only two that respond, a slow disk is enough to cause an election. */
-	do {
-		RIG_UNTIL(r, (leader = rig_leader(r)) &&
-				     !raft_node_is_responsive(manager_raft(leader->manager),
-							      silent->id));
-		other = r->hosts[leader == &r->hosts[0]].node;
-		assert_int_equal(manager_reachability(leader->manager, r->hosts[2].node),
-				 REACHABILITY_REACHABLE);
-		a = host_name(leader, CONTROL_NODE_REMOVE, other, true);
-	} while (a.status == -EHOSTUNREACH);
+	RIG_UNTIL(r, !raft_node_is_responsive(manager_raft(leader->manager), silent->id));
+	assert_int_equal(manager_reachability(leader->manager, r->hosts[2].node),
+			 REACHABILITY_REACHABLE);
+	a = host_name(leader, CONTROL_NODE_REMOVE, other, true);
 	assert_int_equal(a.status, -EBUSY);
 	assert_non_null(strstr(a.e.msg, "loss of quorum"));
 	silent->started = true;
@@ -538,29 +537,8 @@ static void test_snapshot(void **state)
 
 static void transfer_done(void *arg, int status, const struct err *e)
 {
-	if (status != -ETIMEDOUT)
-		assert_ok(status, e);
+	assert_ok(status, e);
 	*(bool *)arg = true;
-}
-
-/* A transfer may take one election timeout, which a slow disk can exceed, so it is repeated. */
-static void leadership_give(struct rig *r, struct host *to)
-{
-	uint64_t end = clock_mono_ms() + RIG_WAIT_MS;
-	struct err e = ERR_INIT;
-
-	for (;;) {
-		bool done = false;
-
-		RIG_UNTIL(r, rig_leader(r));
-		if (rig_leader(r) == to)
-			return;
-		assert_true(clock_mono_ms() < end);
-		assert_ok(raft_node_transfer(manager_raft(rig_leader(r)->manager), to->raft_id,
-					     transfer_done, &done, &e),
-			  &e);
-		RIG_UNTIL(r, done);
-	}
 }
 
 /* A manager that missed the join of the current leader still catches up from that leader. */
@@ -568,12 +546,17 @@ static void test_newcomer_leads(void **state)
 {
 	struct rig *r = rig_three();
 	struct host *late = &r->hosts[2], *newcomer;
+	struct err e = ERR_INIT;
+	bool transferred = false;
 	struct asked a;
 
 	(void)state;
 	host_cut(late);
 	newcomer = rig_manager(r, 3);
-	leadership_give(r, newcomer);
+	assert_ok(raft_node_transfer(manager_raft(rig_leader(r)->manager), newcomer->raft_id,
+				     transfer_done, &transferred, &e),
+		  &e);
+	RIG_UNTIL(r, transferred && rig_leader(r) == newcomer);
 	a = create_anyhow(&r->hosts[1], "web", 0);
 	assert_ok(a.status, &a.e);
 	assert_null(store_node(manager_store(late->manager), newcomer->node));
