@@ -139,7 +139,8 @@ def content_key(root, tool, path):
 def inputs_key(root, tool, entry):
     """Returns the key of the result for a source with its compile command and all of our headers."""
     sha = settings_hash(root, tool, Path(entry["file"]))
-    sha.update(entry["command"].replace(str(root), "").encode())
+    # The compiler's path does not count, because the runner's PATH differs in each run.
+    sha.update(entry["command"].partition(" ")[2].replace(str(root), "").encode())
     for path in sorted(with_headers(root, Path(entry["file"]), set())):
         sha.update(str(path.relative_to(root)).encode() + b"\0" + path.read_bytes())
     return sha.hexdigest()

@@ -191,6 +191,18 @@ def test_since_and_the_whole_tree_ignore_the_results_for_content(tree, monkeypat
     assert changes.chosen(tree.root, tree.tool).files is None
 
 
+def test_a_clean_analysis_is_repeated_only_if_an_input_has_changed(tree):
+    def analysed(command):
+        write(tree.root, {"analysed": ""})
+        entry = {"file": str(tree.root / "base/b.c"), "command": command}
+        analysers.analyse_source(tree.root, tree.tool, tree.results, entry, [])
+        return bool((tree.root / "analysed").read_text())
+
+    assert analysed("/one/clang -O2") and not analysed("/other/clang -O2") and analysed("/one/clang -O1")
+    tree.write({"b.h": "int edited;\n"})
+    assert analysed("/one/clang -O2")
+
+
 def test_the_least_recently_used_results_are_removed(tree, monkeypatch):
     monkeypatch.setattr(clean_results, "RESULTS_MAX", 2)
     for second, key in enumerate(["used", "old", "new"]):
