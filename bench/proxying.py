@@ -70,15 +70,20 @@ for kind in "new", "change":
 FIGURES.update({"route_new_max": ("ms", max), "route_change_growth": ("ratio", statistics.median)})
 
 
+def tests_module(name: str) -> Any:
+    sys.path.append(str(Path(__file__).resolve().parents[1] / "tests"))
+    return importlib.import_module(name)
+
+
 def outside() -> Any:
     """Returns tests/outside.py, which needs pytest and is therefore imported only for these measures."""
-    sys.path.append(str(Path(__file__).resolve().parents[1] / "tests"))
-    return importlib.import_module("outside")
+    return tests_module("outside")
 
 
 def traefik_program() -> str | None:
     """Returns the Traefik in PATH, or the one that tests/outside.py has installed."""
-    return shutil.which("traefik") or shutil.which(f"{Path.home()}/.cache/shoal/programs/conda-traefik/bin/traefik")
+    installed = Path.home() / f".cache/shoal/programs/conda-traefik-{tests_module('pins').CONDA['traefik']}"
+    return shutil.which("traefik") or shutil.which(f"{installed}/bin/traefik")
 
 
 class Swarm(contextlib.ExitStack):

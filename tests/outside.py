@@ -2,7 +2,8 @@
 Programs of other projects that the tests of the full tier use, and images that contain them.
 
 Debian's packages are installed by deploy/deps. Everything else is downloaded on first use into
-~/.cache/shoal/programs. Each function skips the calling test if it cannot provide the program.
+~/.cache/shoal/programs, in the versions of pins.py. Each function skips the calling test if it cannot provide the
+program.
 """
 
 import fcntl
@@ -14,6 +15,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
+import pins
 import pytest
 
 CACHE = Path.home() / ".cache/shoal/programs"
@@ -22,6 +24,10 @@ DOWNLOAD_S = 900
 BUILD_S = 3600
 # Captured on import, because tests/conftest.py points the proxy variables at a closed port.
 ENVIRONMENT = {key: value for key, value in os.environ.items() if value != "http://127.0.0.1:9"}
+
+
+class _DownloadError(Exception):
+    pass
 
 
 def _run(*argv, cwd=None):
@@ -39,10 +45,16 @@ def _cached(name, install):
             shutil.rmtree(directory, ignore_errors=True)
             try:
                 install(directory)
-            except subprocess.SubprocessError as error:
-                pytest.skip(f"cannot download {name}: {error.stderr or error}")
+            except subprocess.CalledProcessError as error:
+                pytest.skip(f"cannot download {name}: {error.stderr.strip() or error}")
+            except (subprocess.TimeoutExpired, FileNotFoundError, _DownloadError) as error:
+                pytest.skip(f"cannot download {name}: {error}")
             complete.touch()
     return directory
+
+
+def _pin(table, package):
+    return table.get(package) or pytest.fail(f"{package} has no version in tests/pins.py")
 
 
 def debian_program(package, program):
@@ -53,23 +65,26 @@ def debian_program(package, program):
 
 
 def conda_program(package, program):
-    """Returns the path of a program from the newest version of a conda-forge package."""
+    """Returns the path of a program from a conda-forge package."""
     def install(directory):
         if not shutil.which("micromamba"):
             pytest.skip(f"needs micromamba to install {package}")
-        _run("micromamba", "create", "-q", "-y", "-p", directory, "-c", "conda-forge", package)
+        _run("micromamba", "create", "-q", "-y", "-p", directory, "-c", "conda-forge", f"{package}=={version}")
 
-    return next(path for path in sorted(_cached(f"conda-{package}", install).rglob(program)) if path.is_file())
+    version = _pin(pins.CONDA, package)
+    directory = _cached(f"conda-{package}-{version}", install)
+    return next(path for path in sorted(directory.rglob(program)) if path.is_file())
 
 
 def npm_modules(package):
-    """Returns a node_modules directory with the newest version of the package and its dependencies."""
+    """Returns a node_modules directory with the package and its dependencies."""
     def install(directory):
         directory.mkdir()
         _run(conda_program("nodejs", "bin/node"), conda_program("nodejs", "bin/npm"), "install", "--ignore-scripts",
-             "--omit=optional", "--prefix", directory, package)
+             "--omit=optional", "--prefix", directory, f"--before={pins.NPM_DATE}", f"{package}@{version}")
 
-    return _cached(f"npm-{package.replace('/', '-')}", install) / "node_modules"
+    version = _pin(pins.NPM, package)
+    return _cached(f"npm-{package.replace('/', '-')}-{version}-{pins.NPM_DATE}", install) / "node_modules"
 
 
 def release_programs(commit):
@@ -83,7 +98,10 @@ def release_programs(commit):
 
 
 def _debian_mirror():
-    return _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()[0]
+    mirrors = _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()
+    if not mirrors:
+        raise _DownloadError("apt knows no mirror of Debian; run apt-get update")
+    return mirrors[0]
 
 
 def debian_archive(*packages):
@@ -93,7 +111,7 @@ def debian_archive(*packages):
         (root / "etc/dpkg/dpkg.cfg.d").mkdir(parents=True)
         (root / "etc/dpkg/dpkg.cfg.d/images").write_text("force-unsafe-io\npath-exclude=/usr/share/doc/*\n")
         apart = ("unshare", "--mount", "--pid", "--fork")
-        _run(*apart, debian_program("debootstrap", "debootstrap"), "--variant=minbase", "bookworm", root,
+        _run(*apart, debian_program("debootstrap", "debootstrap"), "--variant=minbase", pins.IMAGE_SUITE, root,
              _debian_mirror())
         # debootstrap cannot resolve alternative dependencies, so apt installs the packages. No service may start.
         (root / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")
@@ -104,19 +122,28 @@ def debian_archive(*packages):
              "-cf", directory / "root.tar", ".")
         shutil.rmtree(root)
 
-    return _cached("-".join(["debootstrap", *packages]), install) / "root.tar"
+    return _cached("-".join(["debootstrap", pins.IMAGE_SUITE, *packages]), install) / "root.tar"
 
 
-def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-compose"), dependencies=False):
+def _check_debian_version(package, version):
+    if not re.match(rf"(\d+:)?{re.escape(pins.DEBIAN_13[package])}(?!\d)", version):
+        raise _DownloadError(f"Debian 13 has {package} {version}, but tests/pins.py requires {pins.DEBIAN_13[package]}")
+
+
+def _debian_13_name(*packages):
+    return "-".join(["debian-13", *(f"{package}-{_pin(pins.DEBIAN_13, package)}" for package in packages)])
+
+
+def _unpack_debian_13(directory, packages, dependencies):
     mirror = _debian_mirror()
     for name in ("lists/partial", "archives/partial", "empty"):
         (directory / name).mkdir(parents=True)
     (directory / "sources.list").write_text(
-        f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirror} trixie main\n")
+        f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {mirror} {pins.DEBIAN_13_SUITE} main\n")
     settings = {"Dir::Etc::SourceList": directory / "sources.list", "Dir::Etc::SourceParts": directory / "empty",
                 "Dir::State::Lists": directory / "lists", "Dir::Cache": directory, "APT::Sandbox::User": "root"}
     apt = ["apt-get", *(f"--option={key}={value}" for key, value in settings.items())]
-    _run(*apt, "update")
+    _run(*apt, "update", "--error-on=any")
     if dependencies:  # with an empty status file, apt takes nothing as installed
         (directory / "status").touch()
         _run(*apt, f"--option=Dir::State::Status={directory}/status", f"--option=Dir::Cache::Archives={directory}",
@@ -124,20 +151,27 @@ def _unpack_debian_13(directory, packages=("docker.io", "containerd", "docker-co
     else:
         _run(*apt, "download", *packages, cwd=directory)
     for package in directory.glob("*.deb"):
+        if (name := package.name.partition("_")[0]) in packages:
+            _check_debian_version(name, _run("dpkg-deb", "--field", package, "Version").strip())
         _run("dpkg-deb", "--extract", package, directory)
         package.unlink()
 
 
+def _debian_13_root(*packages, dependencies=False):
+    """Returns a directory with the files of these packages of Debian 13."""
+    name = _debian_13_name(*packages) + ("-with-dependencies" if dependencies else "")
+    return _cached(name, lambda directory: _unpack_debian_13(directory, packages, dependencies))
+
+
 def docker_26():
     """Returns a PATH that starts with Debian 13's dockerd 26.1, containerd and docker-compose 2.26."""
-    directory = _cached("docker-26", _unpack_debian_13)
+    directory = _debian_13_root("docker.io", "containerd", "docker-compose")
     return f"{directory}/usr/sbin:{directory}/usr/bin:{os.environ['PATH']}"
 
 
 def debian_13_libraries(*packages):
     """Returns a directory with the packages of Debian 13 and all that they depend on, including the dynamic loader."""
-    directory = _cached("-".join(["debian-13", *packages]), lambda into: _unpack_debian_13(into, packages, True))
-    return directory / f"usr/lib/{os.uname().machine}-linux-gnu"
+    return _debian_13_root(*packages, dependencies=True) / f"usr/lib/{os.uname().machine}-linux-gnu"
 
 
 def haproxy_root():
@@ -145,8 +179,10 @@ def haproxy_root():
     def install(directory):
         _run(TOP / "deploy/sysroot", "--haproxy", _run("dpkg", "--print-architecture").strip(), directory)
         shutil.rmtree(directory / "apt")
+        _check_debian_version("haproxy", _run("dpkg-query", "--admindir", directory / "var/lib/dpkg", "--show",
+                                              "--showformat=${Version}", "haproxy"))
 
-    return _cached("haproxy-root", install)
+    return _cached(f"{_debian_13_name('haproxy')}-root", install)
 
 
 def _haproxy_3():
@@ -166,7 +202,7 @@ def _haproxy_3():
         (directory / "haproxy").chmod(0o755)
 
     root = haproxy_root()
-    return _cached("haproxy-3-glibc", install)
+    return _cached(f"{_debian_13_name('haproxy')}-glibc", install)
 
 
 # For parametrising a test or fixture; haproxy() takes the values.
@@ -196,7 +232,7 @@ def shoald_with_haproxy(origin, programs, directory):
 
 def ufw_root():
     """Returns a directory with the files of Debian's ufw. Installing the package would change this machine's /etc."""
-    return _cached("debian-ufw", lambda directory: _unpack_debian_13(directory, ["ufw"]))
+    return _debian_13_root("ufw")
 
 
 def traefik():
@@ -204,12 +240,11 @@ def traefik():
 
 
 def docker_plugin(name, newest=False):
-    """Returns the docker CLI's plugin "buildx" (0.13) or "compose" (2.26), or its newest version."""
+    """Returns the docker CLI's plugin "buildx" (0.13) or "compose" (2.26), or conda-forge's much newer version."""
     program = f"docker-{name}"
     if newest:
         return conda_program(program, program)
-    directory = _cached(f"debian-{program}", lambda directory: _unpack_debian_13(directory, [program]))
-    return directory / "usr/libexec/docker/cli-plugins" / program
+    return _debian_13_root(program) / "usr/libexec/docker/cli-plugins" / program
 
 
 def root_archive(path, programs=(), trees=(), files=None):

@@ -37,7 +37,7 @@ AUDIT = """const [theme, done] = arguments, root = document.documentElement;
 @functools.cache
 def axe_source():
     """Returns axe-core, which Debian lacks. Call this before in_hub(), where it cannot be downloaded."""
-    return (outside.npm_modules("axe-core@4.10") / "axe-core/axe.min.js").read_text()
+    return (outside.npm_modules("axe-core") / "axe-core/axe.min.js").read_text()
 
 
 @contextlib.contextmanager

@@ -34,7 +34,7 @@ def swarm(make_shared_cluster):
 @pytest.fixture(scope="module")
 def provider(swarm, tmp_path_factory):
     """Yields a function that sets the rule for a group."""
-    node, modules = outside.conda_program("nodejs", "bin/node"), outside.npm_modules("oidc-provider@9")
+    node, modules = outside.conda_program("nodejs", "bin/node"), outside.npm_modules("oidc-provider")
     axe_source()
     ca = OperatorCa(tmp_path_factory.mktemp("sso") / "provider")
     cert, key = ca.sign("provider", f"subjectAltName=IP:{HUB}")

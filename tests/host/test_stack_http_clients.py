@@ -99,7 +99,7 @@ assert.ok((await stacks.stackList()).data.every(stack => stack.Name !== "gen"));
 
 def test_a_generated_client_uses_every_route(swarm, tmp_path):
     node = outside.conda_program("nodejs", "bin/node")
-    generator = outside.npm_modules("swagger-typescript-api@13") / ".bin/swagger-typescript-api"
+    generator = outside.npm_modules("swagger-typescript-api") / ".bin/swagger-typescript-api"
     (tmp_path / "package.json").write_text('{"type": "module"}')
     (tmp_path / "main.js").write_text(PROGRAM)
     for argv in [generator, "generate", "--js", "-p", DOCS / "openapi.yaml", "-o", "."], ["main.js", swarm.sock, IMAGE]:
@@ -111,7 +111,7 @@ def test_a_generated_client_runs_the_automation_example(tmp_path):
     example = shutil.copytree(TOP / "examples/automation", tmp_path / "examples/automation")
     (tmp_path / "docs").symlink_to(TOP / "docs")
     node = outside.conda_program("nodejs", "bin/node")
-    programs = outside.npm_modules("swagger-typescript-api@13") / ".bin"
+    programs = outside.npm_modules("swagger-typescript-api") / ".bin"
     lines = (example / "README.md").read_text().split("```console\n")[1].split("```")[0].splitlines()
     for line in lines[:2]:
         program, *args = line.removeprefix("$ npx ").split()

@@ -22,7 +22,7 @@ STYLE = {
 
 
 def test_redocly_reports_no_error():
-    cli = outside.npm_modules("@redocly/cli@2") / "@redocly/cli/bin/cli.js"
+    cli = outside.npm_modules("@redocly/cli") / "@redocly/cli/bin/cli.js"
     done = subprocess.run([outside.conda_program("nodejs", "bin/node"), cli, "lint", "--format=json",
                            "--max-problems=1000", OPENAPI], env={**os.environ, **OFFLINE}, capture_output=True,
                           text=True, timeout=300, check=False)

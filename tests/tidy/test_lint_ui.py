@@ -13,7 +13,7 @@ UI = Path(__file__).resolve().parents[2] / "ui"
 
 
 def test_eslint():
-    modules = outside.npm_modules("eslint@9")  # Debian 12's version cannot parse ES2020
+    modules = outside.npm_modules("eslint")  # Debian 12's version cannot parse ES2020
     done = subprocess.run([outside.conda_program("nodejs", "bin/node"), modules / "eslint/bin/eslint.js", "."], cwd=UI,
                           env={**os.environ, "NODE_PATH": str(modules)}, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
