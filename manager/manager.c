@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/acme/issuer.h"
-#include "manager/image_follower.h"
 #include "manager/member/leader_level.h"
 #include "manager/member/manager_impl.h"
 #include "manager/problems/notifier.h"
@@ -19,7 +18,6 @@
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
 #include "manager/session/usage.h"
-#include "manager/stack_guard.h"
 
 #define HAND_OVER_MS 1000 /* how long a stopping leader waits for its successor */
 
@@ -159,8 +157,8 @@ static void on_leading(void *arg, bool leading)
 	dispatcher_leading(m->services->dispatcher, leading);
 	manager_absent_watch(m, leading);
 	issuer_restart(m->services->issuer);
-	stack_guard_restart(m->services->guard);
-	image_follower_restart(m->services->images);
+	if (m->config.leading)
+		m->config.leading(m->config.arg);
 	if (leading)
 		manager_calls_retry(m);
 	membership_wake(m->membership);
@@ -325,9 +323,6 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	if (config->webhook)
 		m->services->notifier = notifier_new(m, config->webhook, config->arg);
 	m->services->issuer = issuer_new(m->replica, &m->config);
-	m->services->guard = stack_guard_new(m);
-	if (config->tags)
-		m->services->images = image_follower_new(m, config->tags, config->arg);
 	m->watch = (struct store_watch){
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};
 	store_watch_add(replica_store(m->replica), &m->watch);
@@ -440,8 +435,6 @@ static void parts_close(struct manager *m)
 	membership_stop(m->membership);
 	store_watch_remove(replica_store(m->replica), &m->watch);
 	notifier_free(TAKE_PTR(m->services->notifier));
-	stack_guard_free(TAKE_PTR(m->services->guard));
-	image_follower_free(TAKE_PTR(m->services->images));
 	issuer_free(TAKE_PTR(m->services->issuer));
 	services_close(m->services, manager_part_closed, m);
 	history_free(m->history);

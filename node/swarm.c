@@ -15,13 +15,12 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
-#include "manager/image_follower.h"
 #include "manager/problems/notifier.h"
 #include "manager/rules/cluster/managers.h"
 #include "manager/world/world_uv.h"
 #include "model/proxy/acme_dns.h"
 #include "node/external_ca.h"
-#include "node/stack_poller.h"
+#include "node/leader/duties.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_call.h"
 #include "node/swarm_cert.h"
@@ -31,19 +30,27 @@
 #include "node/swarm_impl.h"
 #include "node/swarm_listener.h"
 #include "node/swarm_lock.h"
-#include "node/swarm_maintenance.h"
 #include "node/swarm_request.h"
 #include "node/swarm_role.h"
 
 #define START_RETRY_MS 5000
 #define DISK_RETRY_MS timer_ms(TIMER_MANAGER_RETRY, 10000)
 
+/* Stops the leader's duties, and starts them afresh if this node's manager is the leader. */
+static void duties_restart(void *arg)
+{
+	struct swarm *s = arg;
+
+	leader_duties_stop(TAKE_PTR(s->duties));
+	if (s->manager && manager_is_leading(s->manager))
+		s->duties = leader_duties_start(s->manager, s->config.engine);
+}
+
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
 	swarm_lock_watch(s, m);
-	swarm_maintenance_watch(s, m);
-	stack_poller_watch(s, m);
 	s->manager = m;
+	duties_restart(s);
 	if (s->config.manager_changed)
 		s->config.manager_changed(s->config.arg, m);
 }
@@ -156,11 +163,8 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 	return rc < 0 ? rc : raft_disk_new(&s->disk, s->config.loop, dir, s->seal_key, e);
 }
 
-/* Leadership is otherwise queried on demand. */
 static void on_manager_changed(void *arg)
 {
-	swarm_maintenance_poke(arg);
-	stack_poller_poke(arg);
 	swarm_ready_leader_changed(arg);
 }
 
@@ -237,15 +241,12 @@ static void *dns_updater_start(void *arg, const struct dns_change *c, dns_change
 
 static const struct dns_updater dns_updater = {dns_updater_start, engine_post_cancel};
 
-static void *tag_poll(void *arg, const char *tag, const struct bytes *auth, tag_polled done,
-		      void *done_arg)
+static void on_follow_poll(void *arg, const struct control_request *r, struct control_answer *ret)
 {
 	const struct swarm *s = arg;
 
-	return engine_tag_poll(s->config.engine, tag, auth, done, done_arg);
+	leader_duties_follow_poll(s->duties, r, ret);
 }
-
-static const struct tag_transport tag_transport = {tag_poll, engine_post_cancel};
 
 void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 {
@@ -262,11 +263,11 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .webhook = &webhook_transport,
 				       .fetcher = &fetcher,
 				       .dns_updater = &dns_updater,
-				       .tags = &tag_transport,
 				       .outdated = on_outdated,
-				       .follow_poll = stack_poller_serve,
+				       .follow_poll = on_follow_poll,
 				       .arg = s,
 				       .address = known_address,
+				       .leading = duties_restart,
 				       .changed = on_manager_changed,
 				       .suspected = on_suspected};
 }

@@ -46,8 +46,7 @@ struct swarm {
 	struct raft_disk *disk;
 	struct rollback_marks *rollback_marks;
 	struct manager *manager;
-	struct swarm_maintenance *maintenance;
-	struct stack_poller *poller;
+	struct leader_duties *duties; /* they run only while the manager is the leader */
 	struct worker *worker;
 	struct session_client *session;
 

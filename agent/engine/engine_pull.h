@@ -64,9 +64,13 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 struct dns_change;
 void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
 			void *arg);
-/* Implements `poll` of struct tag_transport. */
+/* Receives the digest, or NULL with `e` and the registry's Retry-After, which may be negative. */
 typedef void (*engine_tag_polled)(void *arg, const char *digest, int64_t wait_s,
 				  const struct err *e);
+/*
+ * Sends a HEAD request for the tag, and copies its arguments. Calls `done` later, from the event
+ * loop. Returns a handle that is valid until then.
+ */
 void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
 		      engine_tag_polled done, void *arg);
 /* Aborts a post, a fetch, a change or a poll, and suppresses its `done`. */

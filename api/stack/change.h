@@ -1,5 +1,6 @@
 /*
- * A request that deploys, rolls back or removes a stack. This header is private to the module.
+ * A request that deploys, rolls back or removes a stack. Outside this module, only the deployment
+ * of a commit (node/leader/commit.c) includes this header.
  */
 #pragma once
 

@@ -25,10 +25,8 @@ struct services {
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
 	struct usage *usage;
-	struct notifier *notifier; /* manager.c opens and closes these four */
+	struct notifier *notifier; /* manager.c opens and closes these two */
 	struct issuer *issuer;
-	struct stack_guard *guard;
-	struct image_follower *images;
 };
 
 /*
@@ -66,7 +64,6 @@ struct manager_config {
 	const struct webhook_transport *webhook; /* gets `arg`; NULL disables deliveries */
 	const struct http_fetcher *fetcher;      /* gets `arg`; NULL disables ACME */
 	const struct dns_updater *dns_updater;   /* gets `arg`; must be set with `fetcher` */
-	const struct tag_transport *tags;        /* gets `arg`; NULL disables following tags */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns
@@ -74,6 +71,11 @@ struct manager_config {
 	 * that contains their addresses. May be NULL.
 	 */
 	int (*address)(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX]);
+	/*
+	 * Called when manager_is_leading() has changed, before any waiting request is served. May
+	 * be NULL.
+	 */
+	void (*leading)(void *arg);
 	/* Called when the leader or this manager's leadership changes. May be NULL. */
 	void (*changed)(void *arg);
 	/*

@@ -4,7 +4,7 @@
  * A digest that the service has had is *past*, and is never deployed automatically again. That
  * covers failures, rollbacks, and a mirror that alternates between two digests. After a user's
  * rollback, the digest that the next poll finds is past too, because it would undo the rollback.
- * These functions are pure; manager/image_follower.c polls.
+ * These functions are pure; node/leader/image_follower.c polls.
  */
 #pragma once
 

@@ -30,7 +30,7 @@ BELOW = {
     "agent": ["base", "model", "net", "runtime", "runtime/container", "runtime/image",
               "runtime/registry", "builder"],
     "api": ["base", "model", "builder"],
-    "node": ["base", "model", "net", "manager", "agent", "api"],
+    "node": ["base", "model", "net", "builder", "manager", "agent", "api"],
     "cli": ["base", "model"],
 }
 # The rooms of a floor, and which of its other rooms each may include; "." is the floor's own folder.
@@ -201,7 +201,8 @@ ROOMS = {
     "node": {
         "state": [],
         "relay": [],
-        ".": ["state", "relay"],
+        "leader": [],
+        ".": ["state", "relay", "leader"],
     },
     "cli": {
         ".": [],

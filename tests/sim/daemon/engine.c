@@ -3,7 +3,6 @@
  *
  * containers.c and images.c simulate the rest.
  */
-#include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_git.h"
 #include "agent/engine/engine_mover.h"
@@ -12,6 +11,7 @@
 #include "agent/engine/engine_overlay.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_proxy.h"
+#include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_restic.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
@@ -19,8 +19,8 @@
 #include "agent/session/measure.h"
 #include "agent/session/usage_reporter.h"
 #include "api/host/transfers.h"
-#include "api/stack/commit.h"
 #include "base/mem.h"
+#include "node/leader/commit.h"
 #include "sim/daemon/host.h"
 
 /* ---- Volumes ---- */

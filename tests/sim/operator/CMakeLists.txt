@@ -22,7 +22,7 @@ endforeach()
 # Wrapped functions of the product. --require-defined fails the link if one is renamed; --wrap alone
 # would silently do nothing.
 foreach(call update_rules_of problem_scan_step manager_control manager_cancel manager_store
-		manager_world manager_is_leading control_volume_results volume_orders_derive
+		manager_world control_volume_results volume_orders_derive
 		task_place_sticky store_slot_data slot_source_is_intact standby_reset manager_now_ns
 		manager_clock_mark
 		service_follow_is_due service_follow_request service_follow_observe control_follow_record

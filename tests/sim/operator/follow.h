@@ -6,7 +6,6 @@
  */
 #pragma once
 
-#include "manager/image_follower.h"
 #include "sim/operator/history.h"
 
 #define REVISIONS 64
@@ -48,7 +47,6 @@ extern struct following following;
 
 /* ---- sources.c ---- */
 
-extern const struct tag_transport registry_transport;
 /* Makes a new revision the tip. */
 void source_push(struct release *r);
 /* Keeps the source from responding for `us`. */

@@ -9,13 +9,14 @@
 #include <string.h>
 
 #include "manager/member/member.h"
-#include "manager/stack_guard.h"
 #include "model/swarm/cluster.h"
 #include "model/value/features.h"
-#include "node/stack_poller.h"
-#include "node/swarm_impl.h"
+#include "node/leader/duties.h"
+#include "node/leader/repository_maintenance.h"
+#include "node/leader/retention_delays.h"
 #include "sim/operator/follow.h"
 #include "sim/operator/life.h"
+#include "unit/wrap.h"
 
 #define START_NS (1767312000 * NS_PER_SEC) /* 2026-01-02 */
 #define LEADER_WAIT_US (300 * SECOND)
@@ -28,9 +29,7 @@ struct change_seen {
 struct manager_life {
 	struct sim_node *node;
 	struct replica *replica;
-	struct stack_guard *guard; /* NULL once the life has ended */
-	struct image_follower *images;
-	struct swarm swarm; /* only what the poller of branches uses */
+	struct leader_duties *duties; /* NULL unless it leads */
 	struct store_watch watch;
 	LIST_OF(struct change_seen) batch;
 };
@@ -313,12 +312,6 @@ const struct world *__wrap_manager_world(struct manager_life *m)
 	return &m->node->world.world;
 }
 
-bool __wrap_manager_is_leading(const struct manager_life *m);
-bool __wrap_manager_is_leading(const struct manager_life *m)
-{
-	return replica_is_leading(m->replica);
-}
-
 int64_t __wrap_manager_now_ns(struct manager_life *m);
 int64_t __wrap_manager_now_ns(struct manager_life *m)
 {
@@ -333,16 +326,32 @@ struct clock_mark __wrap_manager_clock_mark(const struct manager_life *m, int64_
 
 /* ---- Lives ---- */
 
+/* The two duties that run restic do not start. restic.c and steps_life.c stand in for them. */
+STUB(repository_maintenance_start, struct repository_maintenance *,
+     (struct manager * m, struct engine *engine), NULL);
+
+WRAP(repository_maintenance_stop);
+void wrap_repository_maintenance_stop(struct repository_maintenance *mt)
+{
+}
+
+STUB(retention_delays_start, struct retention_delays *, (struct manager * m, struct engine *engine),
+     NULL);
+
+WRAP(retention_delays_stop);
+void wrap_retention_delays_stop(struct retention_delays *r)
+{
+}
+
 static void on_leading(void *arg, bool leading)
 {
 	struct manager_life *m = arg;
 
 	trace("the leader %s", leading ? "is ready" : "steps down");
 	history.leading_since = leading ? history.sim.now : 0;
-	if (m->guard)
-		stack_guard_restart(m->guard);
-	image_follower_restart(m->images);
-	stack_poller_poke(&m->swarm);
+	leader_duties_stop(TAKE_PTR(m->duties));
+	if (leading)
+		m->duties = leader_duties_start((struct manager *)m, NULL);
 	if (!leading)
 		hosts_leader_lost();
 }
@@ -375,11 +384,6 @@ static void life_open(struct sim_node *n, bool bootstrap)
 		return;
 	}
 	store_watch_add(replica_store(m->replica), &m->watch);
-	m->guard = stack_guard_new((struct manager *)m);
-	m->images = image_follower_new((struct manager *)m, &registry_transport, NULL);
-	m->swarm.world = n->world.world;
-	m->swarm.manager = (struct manager *)m;
-	stack_poller_watch(&m->swarm, m->swarm.manager);
 	n->raft = replica_raft(m->replica);
 	if ((bootstrap && replica_bootstrap(m->replica, &e) < 0) ||
 	    replica_start(m->replica, &e) < 0)
@@ -391,9 +395,7 @@ static void life_close(struct sim_node *n)
 	struct manager_life *m = n->self;
 
 	store_watch_remove(replica_store(m->replica), &m->watch);
-	stack_guard_free(TAKE_PTR(m->guard));
-	image_follower_free(TAKE_PTR(m->images));
-	stack_poller_watch(&m->swarm, NULL);
+	leader_duties_stop(TAKE_PTR(m->duties));
 	history.applying = history.rolling_back = false;
 	replica_close(m->replica, NULL, NULL);
 }

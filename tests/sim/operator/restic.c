@@ -162,7 +162,9 @@ void wrap_engine_restic_cancel(struct restic *r)
 STUB(restic_cache_snapshot, char *,
      (const struct engine *engine, const char *id, const char *prefix), xstrdup(prefix));
 
-/* Stands in for node/swarm_maintenance.c. A backup that has outlasted its interval waits for this.
+/*
+ * Stands in for node/leader/repository_maintenance.c. A backup that has outlasted its interval
+ * waits for this.
  */
 void retention_tick(const struct store *s)
 {

@@ -2,16 +2,18 @@
  * The registry and the git server, behind the functions that the real pollers call.
  *
  * A digest is the number of its release, and a commit's ID that of its revision. The deployment of
- * a commit sends the request that api/stack/commit.c would send.
+ * a commit sends the request that node/leader/commit.c would send.
  */
 #include <errno.h>
 #include <stdio.h>
 
 #include "agent/engine/engine_git.h"
-#include "api/stack/commit.h"
+#include "agent/engine/engine_pull.h"
 #include "manager/member/member.h"
 #include "model/swarm/stack_follow.h"
+#include "node/leader/commit.h"
 #include "sim/operator/follow.h"
+#include "unit/wrap.h"
 
 struct following following;
 
@@ -46,7 +48,7 @@ struct revision *revision_of_commit(const char *id)
 /* ---- Polls ---- */
 
 struct git_run {
-	tag_polled polled; /* one of these two is set, until it is cancelled */
+	engine_tag_polled polled; /* one of these two is set, until it is cancelled */
 	git_done_fn resolved;
 	void *arg;
 };
@@ -78,8 +80,9 @@ static struct git_run *poll_start(struct git_run run)
 	return ret;
 }
 
-static void *registry_poll(void *arg, const char *tag, const struct bytes *auth, tag_polled done,
-			   void *done_arg)
+WRAP(engine_tag_poll);
+void *wrap_engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
+			   engine_tag_polled done, void *done_arg)
 {
 	return poll_start((struct git_run){.polled = done, .arg = done_arg});
 }
@@ -90,7 +93,11 @@ static void poll_cancel(void *run)
 		*(struct git_run *)run = (struct git_run){0};
 }
 
-const struct tag_transport registry_transport = {registry_poll, poll_cancel};
+WRAP(engine_post_cancel);
+void wrap_engine_post_cancel(void *handle)
+{
+	poll_cancel(handle);
+}
 
 struct git_run *engine_git_resolve(struct engine *engine, const struct git_request *request,
 				   git_done_fn done, void *arg)

@@ -293,7 +293,8 @@ static unsigned snapshots_kept(void)
 	return maintenance_retention(life_service(db), &keep) ? keep.last : UINT32_MAX;
 }
 
-/* Stands in for node/swarm_retention.c, whose search finds the database's earlier snapshots. */
+/* Stands in for node/leader/retention_delays.c, whose search finds the database's earlier
+ * snapshots. */
 static void earlier_snapshots_report(void)
 {
 	const struct service *s = life_service(db);

@@ -4,14 +4,15 @@
  */
 #include "unit/manager/controllers.h"
 
+#include "agent/engine/engine_pull.h"
 #include "base/limits/swarm/image_follow.h"
-#include "manager/image_follower.h"
 #include "manager/member/member.h"
 #include "manager/problems/image_problems.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/deployment.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
+#include "node/leader/image_follower.h"
 #include "unit/wrap.h"
 
 #define INTERVAL_S 10
@@ -20,7 +21,7 @@
 #define BROKEN 13 /* the build whose tasks fail */
 
 struct query {
-	tag_polled done; /* NULL if the entry is free */
+	engine_tag_polled done; /* NULL if the entry is free */
 	void *arg;
 };
 
@@ -86,7 +87,6 @@ static int request(const struct control_request *r)
 
 STUB(manager_store, struct store *, (struct manager * m), c->store);
 STUB(manager_world, const struct world *, (struct manager * m), &world);
-STUB(manager_is_leading, bool, (const struct manager *m), true);
 STUB(manager_now_ns, int64_t, (struct manager * m), c->now);
 
 WRAP(manager_control);
@@ -117,8 +117,9 @@ static char *digest(unsigned build)
 	return text;
 }
 
-static void *registry_poll(void *arg, const char *tag, const struct bytes *auth, tag_polled done,
-			   void *done_arg)
+WRAP(engine_tag_poll);
+void *wrap_engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
+			   engine_tag_polled done, void *done_arg)
 {
 	struct query *q = registry.open;
 
@@ -129,7 +130,8 @@ static void *registry_poll(void *arg, const char *tag, const struct bytes *auth,
 	return q;
 }
 
-static void registry_cancel(void *handle)
+WRAP(engine_post_cancel);
+void wrap_engine_post_cancel(void *handle)
 {
 	((struct query *)handle)->done = NULL;
 }
@@ -173,6 +175,12 @@ static void pass(unsigned seconds)
 		}
 		controllers_pass(c, NS_PER_SEC);
 	}
+}
+
+static void leader_change(void)
+{
+	image_follower_stop(follower);
+	follower = image_follower_start(NULL, NULL);
 }
 
 static void push(unsigned build)
@@ -286,7 +294,6 @@ static const char *problem(void)
 
 static int setup(void **state)
 {
-	static const struct tag_transport transport = {registry_poll, registry_cancel};
 	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", 1);
 	struct changes batch;
 	struct node *n;
@@ -304,13 +311,13 @@ static int setup(void **state)
 	memset(&registry, 0, sizeof registry);
 	registry.build = 1;
 	writes = 0;
-	follower = image_follower_new(NULL, &transport, NULL);
+	follower = image_follower_start(NULL, NULL);
 	return 0;
 }
 
 static int teardown(void **state)
 {
-	image_follower_free(follower);
+	image_follower_stop(follower);
 	controllers_free(c);
 	return 0;
 }
@@ -320,7 +327,7 @@ static int teardown(void **state)
 static void only_a_labelled_service_needs_a_timer(void **state)
 {
 	assert_ok(create("web", "app:1", 1, "", ""), &last);
-	image_follower_restart(follower);
+	leader_change();
 	assert_null(timer);
 	web_label(IMAGE_FOLLOW_LABEL, "notify");
 	pass(600);
@@ -395,7 +402,7 @@ static void the_minimum_age_counts_from_first_sight_across_leaders(void **state)
 	push(2);
 	pass(50);
 	push(3);
-	image_follower_restart(follower);
+	leader_change();
 	pass(60);
 	assert_build(1);
 	pass(30);
@@ -413,7 +420,7 @@ static void a_failed_digest_is_skipped_after_other_changes(void **state)
 	assert_string_equal(problem(), "");
 	web_label(IMAGE_FOLLOW_LABEL, "off");
 	web_label(IMAGE_FOLLOW_LABEL, "update");
-	image_follower_restart(follower);
+	leader_change();
 	writes = 0;
 	push(BROKEN);
 	assert_int_equal(writes, 1);

@@ -4,7 +4,7 @@
  * Its steps are the checkout, the files, the images and the request, one at a time. Those that
  * cannot be cancelled at once set `busy`, and free a cancelled deployment when they end.
  */
-#include "api/stack/commit.h"
+#include "node/leader/commit.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -13,7 +13,6 @@
 #include "agent/engine/engine_git.h"
 #include "api/error.h"
 #include "api/stack/change.h"
-#include "api/stack/commit_build.h"
 #include "base/file.h"
 #include "base/fs/below.h"
 #include "base/limits/commit.h"
@@ -22,6 +21,7 @@
 #include "base/text/utf8.h"
 #include "model/swarm/stack_follow.h"
 #include "model/value/labels.h"
+#include "node/leader/commit_build.h"
 
 #define COMMIT_VARIABLE "SHOAL_GIT_COMMIT"
 

@@ -1,11 +1,12 @@
 /*
  * The leader's polls of followed tags. See image_follower.h.
  */
-#include "manager/image_follower.h"
+#include "node/leader/image_follower.h"
 
 #include <assert.h>
 #include <string.h>
 
+#include "agent/engine/engine_pull.h"
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/limits/swarm/image_follow.h"
@@ -36,8 +37,7 @@ struct tag_poll {
 
 struct image_follower {
 	struct manager *manager;
-	const struct tag_transport *transport;
-	void *transport_arg;
+	struct engine *engine;
 	struct store_watch watch;
 	struct world_timer timer;
 	struct idset polls;    /* by key; `pointer` is the struct tag_poll */
@@ -93,7 +93,7 @@ static void tag_poll_leave(struct tag_poll *p, const char *service)
 	if (p->services.head)
 		return;
 	if (p->query) {
-		f->transport->cancel(p->query);
+		engine_post_cancel(p->query);
 		f->queries--;
 	}
 	idset_drop(&f->polls, p->entry);
@@ -129,7 +129,7 @@ static void follower_on_changed(void *arg, const struct object *old, const struc
 	struct image_follower *f = arg;
 
 	assert(o);
-	if (o->kind != KIND_SERVICE || !manager_is_leading(f->manager) ||
+	if (o->kind != KIND_SERVICE ||
 	    (was && s && was->spec_version == s->spec_version && !s->pending_delete))
 		return;
 	if (s && service_follow_mode(s) == IMAGE_FOLLOW_OFF)
@@ -205,7 +205,7 @@ static void tag_poll_start(struct tag_poll *p, uint64_t now_ms)
 	if (!auth)
 		return;
 	f->queries++;
-	p->query = f->transport->poll(f->transport_arg, p->tag, auth, tag_poll_done, p);
+	p->query = engine_tag_poll(f->engine, p->tag, auth, tag_poll_done, p);
 }
 
 /* Starts the polls that are due, in turn. Returns when the next is due, or UINT64_MAX. */
@@ -280,8 +280,7 @@ static void follower_written(void *arg, int status, const struct control_answer 
 	if (status == -ESTALE || (status == 0 && !f->deploying))
 		return;
 	/* A service that is no longer pending has changed, perhaps through this update. */
-	if (!idset_remove(&f->pending, f->service) || !f->deploying || status == 0 ||
-	    !manager_is_leading(f->manager))
+	if (!idset_remove(&f->pending, f->service) || !f->deploying || status == 0)
 		return;
 	state = follow_state_copy(s);
 	free(state->refusal);
@@ -340,8 +339,6 @@ static void follower_step(struct world_timer *timer)
 	const struct world *world = manager_world(f->manager);
 	uint64_t now_ms = world_mono_ms(world), next_ms;
 
-	if (!manager_is_leading(f->manager))
-		return;
 	next_ms = follower_polls_start(f, now_ms);
 	if (next_ms != UINT64_MAX)
 		world_timer_start(world, timer, next_ms - now_ms);
@@ -351,47 +348,30 @@ static void follower_step(struct world_timer *timer)
 
 /* ---- Life cycle ---- */
 
-static void follower_clear(struct image_follower *f)
+struct image_follower *image_follower_start(struct manager *m, struct engine *engine)
 {
-	manager_cancel(TAKE_PTR(f->call));
-	world_timer_stop(manager_world(f->manager), &f->timer);
-	IDSET_EACH (entry, &f->services)
-		follower_assign(f, entry->id, NULL);
-}
-
-void image_follower_restart(struct image_follower *f)
-{
+	struct image_follower *f = xcalloc(1, sizeof *f);
 	const struct object *o;
 	struct store_search w;
 
-	if (!f)
-		return;
-	follower_clear(f);
-	store_search_start(&w, manager_store(f->manager),
-			   store_range_label(KIND_SERVICE, INDEX_LABEL, IMAGE_FOLLOW_LABEL));
-	while ((o = store_search_next(&w)))
-		follower_on_changed(f, NULL, o);
-}
-
-struct image_follower *image_follower_new(struct manager *m, const struct tag_transport *t,
-					  void *arg)
-{
-	struct image_follower *f = xcalloc(1, sizeof *f);
-
 	f->manager = m;
-	f->transport = t;
-	f->transport_arg = arg;
+	f->engine = engine;
 	f->timer.fire = follower_step;
 	f->watch = (struct store_watch){.changed = follower_on_changed, .arg = f};
 	store_watch_add(manager_store(m), &f->watch);
+	store_search_start(&w, manager_store(m),
+			   store_range_label(KIND_SERVICE, INDEX_LABEL, IMAGE_FOLLOW_LABEL));
+	while ((o = store_search_next(&w)))
+		follower_on_changed(f, NULL, o);
 	return f;
 }
 
-void image_follower_free(struct image_follower *f)
+void image_follower_stop(struct image_follower *f)
 {
-	if (!f)
-		return;
-	follower_clear(f);
+	manager_cancel(f->call);
+	world_timer_stop(manager_world(f->manager), &f->timer);
+	IDSET_EACH (entry, &f->services)
+		follower_assign(f, entry->id, NULL);
 	store_watch_remove(manager_store(f->manager), &f->watch);
 	free(f->service);
 	free(f);

@@ -1,14 +1,26 @@
 /*
  * The leader's timer for stacks that expire. See stack_expirer.h.
  */
-#include "manager/stack_expirer.h"
+#include "node/leader/stack_expirer.h"
 
 #include "base/clock.h"
 #include "base/limits/swarm/expiry.h"
 #include "base/log.h"
+#include "base/mem.h"
+#include "manager/member/member.h"
 #include "manager/rules/stack_expiry.h"
 #include "manager/rules/stack_results.h"
+#include "manager/store/idset.h"
 #include "model/wire/stack_request.h"
+
+struct stack_expirer {
+	struct manager *manager;
+	struct store_watch watch;
+	struct world_timer timer;
+	struct idset stacks;       /* `number` is the monotonic time of a retry in ms, or 0 */
+	struct manager_call *call; /* one request is in flight at a time */
+	char *stack;               /* which that request is about */
+};
 
 static void expirer_removed(void *arg, int status, const struct control_answer *answer,
 			    const struct err *e)
@@ -46,7 +58,7 @@ static void expirer_poll(struct world_timer *timer)
 	struct clock_mark clock;
 	int64_t now_ns;
 
-	if (x->call || !manager_is_leading(x->manager))
+	if (x->call)
 		return;
 	now_ns = manager_now_ns(x->manager);
 	clock = manager_clock_mark(x->manager, now_ns);
@@ -71,28 +83,48 @@ static void expirer_poll(struct world_timer *timer)
 		world_timer_start(manager_world(x->manager), timer, (uint64_t)next_ms);
 }
 
-void stack_expirer_note(struct stack_expirer *x, const struct object *old, const struct object *cur)
+/* Returns the expiry of a stack's record, or NULL for any other object. */
+static const struct stack_expiry *expiry_of(const struct object *o)
 {
-	const struct stack_expiry *was = old ? ((const struct stack_record *)old)->expiry : NULL;
-	const struct stack_expiry *is = cur ? ((const struct stack_record *)cur)->expiry : NULL;
+	return o && o->kind == KIND_STACK ? ((const struct stack_record *)o)->expiry : NULL;
+}
+
+static void expirer_on_changed(void *arg, const struct object *old, const struct object *cur)
+{
+	const struct stack_expiry *was = expiry_of(old), *is = expiry_of(cur);
+	struct stack_expirer *x = arg;
 
 	if (was && is ? table_equal(&stack_expiry_table, was, is) : was == is)
-		return;
-	if (!manager_is_leading(x->manager))
 		return;
 	if (is && stack_expiry_is_suspended(manager_store(x->manager), is))
 		log_warn("stack %s does not expire, because the swarm was recovered or restored; "
 			 "deploy it again with --expires",
 			 cur->id);
 	idset_put(&x->stacks, (cur ? cur : old)->id)->number = 0;
-	x->timer.fire = expirer_poll;
 	world_timer_start(manager_world(x->manager), &x->timer, 0);
 }
 
-void stack_expirer_done(struct stack_expirer *x)
+struct stack_expirer *stack_expirer_start(struct manager *m)
+{
+	struct stack_expirer *x = xcalloc(1, sizeof *x);
+	const struct object *o;
+	struct store_walk w;
+
+	x->manager = m;
+	x->timer.fire = expirer_poll;
+	x->watch = (struct store_watch){.changed = expirer_on_changed, .arg = x};
+	store_watch_add(manager_store(m), &x->watch);
+	for (store_walk_kind(&w, manager_store(m), KIND_STACK); (o = store_walk_next(&w));)
+		expirer_on_changed(x, NULL, o);
+	return x;
+}
+
+void stack_expirer_stop(struct stack_expirer *x)
 {
 	manager_cancel(x->call);
+	store_watch_remove(manager_store(x->manager), &x->watch);
 	world_timer_stop(manager_world(x->manager), &x->timer);
 	idset_done(&x->stacks);
 	free(x->stack);
+	free(x);
 }

@@ -9,11 +9,11 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "api/stack/commit_build.h"
 #include "base/file.h"
 #include "base/limits/commit.h"
 #include "builder/builder.h"
 #include "model/wire/stack_request.h"
+#include "node/leader/commit_build.h"
 
 struct build {
 	struct build_options options;

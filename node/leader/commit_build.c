@@ -4,7 +4,7 @@
  * This file is the builder's client: it serves directories from the checkout, and secrets from the
  * reading.
  */
-#include "api/stack/commit_build.h"
+#include "node/leader/commit_build.h"
 
 #include <ctype.h>
 #include <fcntl.h>

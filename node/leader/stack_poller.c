@@ -5,23 +5,23 @@
  * deployment of the commit that a poll has found. A job belongs to one version of the stack's
  * object, and is cancelled when that changes. None of this state needs to survive the leader.
  */
-#include "node/stack_poller.h"
+#include "node/leader/stack_poller.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "agent/engine/engine_git.h"
-#include "api/stack/commit.h"
 #include "base/clock.h"
 #include "base/limits/swarm/follow.h"
 #include "base/log.h"
 #include "base/text/utf8.h"
 #include "base/timers.h"
 #include "manager/manager_follow.h"
+#include "manager/member/member.h"
 #include "manager/store/idset.h"
 #include "model/value/git_remote.h"
 #include "model/wire/follow_view.h"
-#include "node/swarm_impl.h"
+#include "node/leader/commit.h"
 
 #define RETRY_S 5 /* delay after a failure; it doubles up to the interval */
 
@@ -45,7 +45,8 @@ struct branch {
 };
 
 struct stack_poller {
-	struct swarm *swarm;
+	struct manager *manager;
+	struct engine *engine;
 	struct store_watch watch;
 	struct world_timer timer;
 	struct idset branches; /* by stack; the one whose last job is oldest comes first */
@@ -59,12 +60,12 @@ static uint64_t scaled_ms(int64_t seconds)
 
 static uint64_t poller_now_ms(const struct stack_poller *p)
 {
-	return world_mono_ms(&p->swarm->world);
+	return world_mono_ms(manager_world(p->manager));
 }
 
 static void poller_wake(struct stack_poller *p)
 {
-	world_timer_start(&p->swarm->world, &p->timer, 0);
+	world_timer_start(manager_world(p->manager), &p->timer, 0);
 }
 
 /* ---- One branch ---- */
@@ -81,7 +82,7 @@ static bool branch_is_busy(const struct branch *b)
 
 static bool branch_has_rights(const struct branch *b, struct follow_rights *ret)
 {
-	struct manager *m = b->poller->swarm->manager;
+	struct manager *m = b->poller->manager;
 	int64_t now_ns = manager_now_ns(m);
 
 	return access_follow_check(manager_store(m), b->follow, now_ns,
@@ -138,7 +139,7 @@ static void branch_record(struct branch *b, struct stack_follow *result)
 					  .version = b->follow->o.version.index,
 					  .follow = result};
 
-	b->call = manager_control(b->poller->swarm->manager, &r, branch_recorded, b);
+	b->call = manager_control(b->poller->manager, &r, branch_recorded, b);
 }
 
 /* Returns the part of an error that is stored. The caller frees it. */
@@ -156,7 +157,8 @@ static void branch_rest(struct branch *b)
 
 	free(TAKE_PTR(b->error));
 	b->retry_ms = 0;
-	branch_schedule(b, ms + world_random_u64(&b->poller->swarm->world) % (ms / 10 + 1));
+	branch_schedule(b,
+			ms + world_random_u64(manager_world(b->poller->manager)) % (ms / 10 + 1));
 }
 
 /*
@@ -219,7 +221,7 @@ static void branch_resolved(void *arg, const struct git_result *result)
 	struct branch *b = arg;
 
 	b->run = NULL;
-	b->polled_ns = world_wall_ns(&b->poller->swarm->world);
+	b->polled_ns = world_wall_ns(manager_world(b->poller->manager));
 	if (result->status < 0) {
 		branch_retry(b, err_text(result->error), false);
 	} else if (!follow_has_outcome(b->follow, result->commit)) {
@@ -234,7 +236,6 @@ static void branch_resolved(void *arg, const struct git_result *result)
 /* Starts a poll, or the deployment of b->commit. Without the rights, it does neither. */
 static void branch_start(struct branch *b)
 {
-	struct swarm *s = b->poller->swarm;
 	const struct stack_follow *f = b->follow;
 	struct bytes credential = {0};
 	struct follow_rights rights;
@@ -255,8 +256,8 @@ static void branch_start(struct branch *b)
 			.prune = f->spec.prune,
 			.commit = &(struct stack_commit){.id = b->commit},
 			.followed = f->o.version.index};
-		const struct commit_order order = {.engine = s->config.engine,
-						   .manager = s->manager,
+		const struct commit_order order = {.engine = b->poller->engine,
+						   .manager = b->poller->manager,
 						   .url = f->spec.url,
 						   .branch = f->spec.branch,
 						   .credential = credential,
@@ -274,7 +275,7 @@ static void branch_start(struct branch *b)
 						    .credential = credential,
 						    .scoped = access_is_scoped(rights.token)};
 
-		b->run = engine_git_resolve(s->config.engine, &request, branch_resolved, b);
+		b->run = engine_git_resolve(b->poller->engine, &request, branch_resolved, b);
 	}
 }
 
@@ -295,7 +296,7 @@ static void branch_update(struct branch *b, const struct stack_follow *f)
 	b->follow = (const struct stack_follow *)object_ref(&f->o);
 	(void)git_remote_parse(f->spec.url, &b->remote, NULL);
 	if (!old)
-		branch_schedule(b, world_random_u64(&b->poller->swarm->world) % spread_ms);
+		branch_schedule(b, world_random_u64(manager_world(b->poller->manager)) % spread_ms);
 	b->faults += old && f->fault && !old->fault;
 	if (renewed || (old && (old->suspended || stale))) {
 		branch_cancel(b);
@@ -319,18 +320,17 @@ static void poller_drop(struct stack_poller *p, struct idset_entry *entry)
 	idset_drop(&p->branches, entry);
 }
 
-/* Gives each followed stack a branch, or removes all branches unless this manager leads. */
+/* Gives each followed stack a branch, and removes the other branches. */
 static void poller_sync(struct stack_poller *p)
 {
-	const struct store *store = manager_store(p->swarm->manager);
-	bool leads = manager_is_leading(p->swarm->manager);
+	const struct store *store = manager_store(p->manager);
 	const struct stack_follow *f;
 	struct store_walk w;
 
 	IDSET_EACH (entry, &p->branches)
-		if (!leads || !store_follow(store, entry->id))
+		if (!store_follow(store, entry->id))
 			poller_drop(p, entry);
-	for (store_walk_kind(&w, store, KIND_STACK_FOLLOW); leads && (f = store_walk_next(&w));) {
+	for (store_walk_kind(&w, store, KIND_STACK_FOLLOW); (f = store_walk_next(&w));) {
 		struct idset_entry *entry = idset_put(&p->branches, f->o.id);
 		struct branch *b = entry->pointer;
 
@@ -399,15 +399,12 @@ static void poller_run(struct world_timer *t)
 		}
 	}
 	if (next_ms != UINT64_MAX)
-		world_timer_start(&p->swarm->world, t, next_ms - now_ms);
+		world_timer_start(manager_world(p->manager), t, next_ms - now_ms);
 }
 
-void stack_poller_serve(void *arg, const struct control_request *r, struct control_answer *ret)
+void stack_poller_serve(struct stack_poller *p, const struct control_request *r,
+			struct control_answer *ret)
 {
-	struct stack_poller *p = ((struct swarm *)arg)->poller;
-
-	if (!p)
-		return;
 	poller_sync(p);
 	IDSET_EACH (entry, &p->branches) {
 		struct branch *b = entry->pointer;
@@ -428,43 +425,31 @@ void stack_poller_serve(void *arg, const struct control_request *r, struct contr
 	}
 }
 
-void stack_poller_poke(struct swarm *s)
-{
-	struct stack_poller *p = s->poller;
-
-	if (p && (p->branches.head || store_count(manager_store(s->manager), KIND_STACK_FOLLOW)))
-		poller_wake(p);
-}
-
 static void poller_on_changed(void *arg, const struct object *old, const struct object *cur)
 {
 	if ((cur ? cur : old)->kind == KIND_STACK_FOLLOW)
-		stack_poller_poke(arg);
+		poller_wake(arg);
 }
 
-static void poller_on_applied(void *arg, uint64_t version, bool swapped)
+struct stack_poller *stack_poller_start(struct manager *m, struct engine *engine)
 {
-	if (swapped)
-		stack_poller_poke(arg);
-}
+	struct stack_poller *p = xcalloc(1, sizeof *p);
 
-void stack_poller_watch(struct swarm *s, struct manager *m)
-{
-	struct stack_poller *p = TAKE_PTR(s->poller);
-
-	if (p) {
-		IDSET_EACH (entry, &p->branches)
-			poller_drop(p, entry);
-		store_watch_remove(manager_store(s->manager), &p->watch);
-		world_timer_stop(&s->world, &p->timer);
-		free(p);
-	}
-	if (!m)
-		return;
-	p = s->poller = xcalloc(1, sizeof *p);
-	*p = (struct stack_poller){
-		.swarm = s,
-		.watch = {.changed = poller_on_changed, .applied = poller_on_applied, .arg = s},
-		.timer.fire = poller_run};
+	*p = (struct stack_poller){.manager = m,
+				   .engine = engine,
+				   .watch = {.changed = poller_on_changed, .arg = p},
+				   .timer.fire = poller_run};
 	store_watch_add(manager_store(m), &p->watch);
+	if (store_count(manager_store(m), KIND_STACK_FOLLOW))
+		poller_wake(p);
+	return p;
+}
+
+void stack_poller_stop(struct stack_poller *p)
+{
+	IDSET_EACH (entry, &p->branches)
+		poller_drop(p, entry);
+	store_watch_remove(manager_store(p->manager), &p->watch);
+	world_timer_stop(manager_world(p->manager), &p->timer);
+	free(p);
 }

@@ -1,15 +1,12 @@
 /*
  * The leader's poll of guarded stacks. See stack_guard.h.
  */
-#include "manager/stack_guard.h"
-
-#include <assert.h>
+#include "node/leader/stack_guard.h"
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/member/member.h"
 #include "manager/rules/stack_results.h"
-#include "manager/stack_expirer.h"
 #include "manager/store/idset.h"
 #include "model/wire/stack_request.h"
 
@@ -23,7 +20,6 @@ struct stack_guard {
 	struct manager_call *call; /* one request is in flight at a time */
 	char *stack;               /* which that request is about */
 	uint64_t index;            /* the Version.Index of its record */
-	struct stack_expirer expirer;
 };
 
 static void guard_wait(struct stack_guard *g, uint64_t ms)
@@ -85,14 +81,13 @@ static void guard_roll_back(struct stack_guard *g, const struct stack_record *re
 		g->call = call;
 }
 
-/* A failure is acted on at its second poll, so that a waiting client sees the failed tasks first.
- */
+/* Acts on a failure at its second poll, so that a waiting client sees the failed tasks first. */
 static void guard_poll(struct world_timer *timer)
 {
 	struct stack_guard *g = container_of(timer, struct stack_guard, timer);
 	const struct store *store = manager_store(g->manager);
 
-	if (g->call || !manager_is_leading(g->manager))
+	if (g->call)
 		return;
 	IDSET_EACH (entry, &g->stacks) {
 		const struct stack_record *record = store_stack(store, entry->id);
@@ -124,45 +119,33 @@ static void guard_poll(struct world_timer *timer)
 
 static void guard_on_changed(void *arg, const struct object *old, const struct object *cur)
 {
-	const struct object *o = cur ? cur : old;
 	struct stack_guard *g = arg;
 
-	assert(o);
-	if (o->kind == KIND_STACK)
-		stack_expirer_note(&g->expirer, old, cur);
-	if (!cur || cur->kind != KIND_STACK || !((const struct stack_record *)cur)->guard ||
-	    !manager_is_leading(g->manager))
+	if (!cur || cur->kind != KIND_STACK || !((const struct stack_record *)cur)->guard)
 		return;
 	if (!g->stacks.head)
 		guard_wait(g, POLL_MS);
 	idset_put(&g->stacks, cur->id)->number = 0;
 }
 
-void stack_guard_restart(struct stack_guard *g)
+struct stack_guard *stack_guard_start(struct manager *m)
 {
+	struct stack_guard *g = xcalloc(1, sizeof *g);
 	const struct object *o;
 	struct store_walk w;
 
-	idset_done(&g->stacks);
-	for (store_walk_kind(&w, manager_store(g->manager), KIND_STACK); (o = store_walk_next(&w));)
-		guard_on_changed(g, NULL, o);
-}
-
-struct stack_guard *stack_guard_new(struct manager *m)
-{
-	struct stack_guard *g = xcalloc(1, sizeof *g);
-
-	g->manager = g->expirer.manager = m;
+	g->manager = m;
 	g->timer.fire = guard_poll;
 	g->watch = (struct store_watch){.changed = guard_on_changed, .arg = g};
 	store_watch_add(manager_store(m), &g->watch);
+	for (store_walk_kind(&w, manager_store(m), KIND_STACK); (o = store_walk_next(&w));)
+		guard_on_changed(g, NULL, o);
 	return g;
 }
 
-void stack_guard_free(struct stack_guard *g)
+void stack_guard_stop(struct stack_guard *g)
 {
 	manager_cancel(g->call);
-	stack_expirer_done(&g->expirer);
 	store_watch_remove(manager_store(g->manager), &g->watch);
 	world_timer_stop(manager_world(g->manager), &g->timer);
 	idset_done(&g->stacks);

@@ -5,7 +5,7 @@
  * and a new leader repeats one that was interrupted. manager/rules/maintenance.h has the schedule.
  * Each begins with a listing, which gives the number of a new snapshot or the IDs to remove.
  */
-#include "node/swarm_maintenance.h"
+#include "node/leader/repository_maintenance.h"
 
 #include "agent/engine/engine.h"
 #include "agent/engine/engine_restic.h"
@@ -15,15 +15,14 @@
 #include "base/limits/swarm/repository.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "manager/member/member.h"
 #include "manager/rules/forget_plan.h"
-#include "node/swarm_impl.h"
-#include "node/swarm_retention.h"
 
 #define CHECK_MS 250 /* after a change of the store */
 
 struct maintenance_job {
-	struct swarm_maintenance *maintenance; /* NULL once the job was abandoned */
-	uint64_t version;                      /* of the repository's object */
+	struct repository_maintenance *maintenance; /* NULL once the job was abandoned */
+	uint64_t version;                           /* of the repository's object */
 	struct swarm_repository result;
 	struct repository_run *run; /* in `result` */
 	struct http_pull saving;    /* set while the state is being encoded */
@@ -44,20 +43,20 @@ struct maintenance_job {
 	struct manager_call *call;
 };
 
-struct swarm_maintenance {
-	struct swarm *swarm;
+struct repository_maintenance {
+	struct manager *manager;
+	struct engine *engine;
 	struct store_watch watch;
 	struct world_timer timer;
 	bool soon;         /* the timer fires within CHECK_MS */
 	int64_t resume_ns; /* no job begins earlier */
 	struct maintenance_job *job;
-	struct swarm_retention *delays;
 };
 
-static void maintenance_arm(struct swarm_maintenance *mt, uint64_t delay_ms)
+static void maintenance_arm(struct repository_maintenance *mt, uint64_t delay_ms)
 {
 	mt->soon = delay_ms <= CHECK_MS;
-	world_timer_start(&mt->swarm->world, &mt->timer, delay_ms);
+	world_timer_start(manager_world(mt->manager), &mt->timer, delay_ms);
 }
 
 /* Frees the job, or leaves that to the callback of restic or of the evaluation. */
@@ -104,7 +103,7 @@ static void job_recorded(void *arg, int status, const struct control_answer *ans
 /* `error` is NULL after a success. */
 static void job_record(struct maintenance_job *j, const char *error)
 {
-	struct manager *m = j->maintenance->swarm->manager;
+	struct manager *m = j->maintenance->manager;
 	const struct control_request r = {
 		.op = CONTROL_REPOSITORY_RESULT, .version = j->version, .repository = &j->result};
 	struct manager_call *call;
@@ -132,7 +131,7 @@ static struct strs *job_add(struct maintenance_job *j, const char *name)
 /* Plans the removal of the chosen snapshots, unless the listing may have lacked a later one. */
 static void job_plan_forget(struct maintenance_job *j)
 {
-	int64_t pruned = store_repository(manager_store(j->maintenance->swarm->manager))->pruned;
+	int64_t pruned = store_repository(manager_store(j->maintenance->manager))->pruned;
 	struct strs *args = NULL;
 
 	if (j->listing_error.code) {
@@ -155,7 +154,7 @@ static void job_plan_forget(struct maintenance_job *j)
 /* Plans the backup of the state. After an incomplete listing, it gets no number. */
 static void job_plan_state(struct maintenance_job *j)
 {
-	struct manager *m = j->maintenance->swarm->manager;
+	struct manager *m = j->maintenance->manager;
 	struct seal_key *key = seal_key_from(store_repository(manager_store(m))->state_key.p);
 	struct strs *args = job_add(j, "backup");
 	struct err e = ERR_INIT;
@@ -164,7 +163,7 @@ static void job_plan_state(struct maintenance_job *j)
 	strs_add(args, "--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE);
 	if (j->sequence)
 		strs_add(args, j->sequence);
-	engine_restic_date_add(args, world_wall_ns(&j->maintenance->swarm->world));
+	engine_restic_date_add(args, world_wall_ns(manager_world(j->maintenance->manager)));
 	strs_add(args, "--stdin");
 	strs_add(args, "--stdin-filename=" REPOSITORY_STATE_FILE);
 	if (api_state_save(m, key, &j->saving, &e) < 0)
@@ -174,10 +173,10 @@ static void job_plan_state(struct maintenance_job *j)
 
 static bool job_is_current(const struct maintenance_job *j)
 {
-	struct manager *m = j->maintenance ? j->maintenance->swarm->manager : NULL;
+	struct manager *m = j->maintenance ? j->maintenance->manager : NULL;
 	const struct swarm_repository *r = m ? store_repository(manager_store(m)) : NULL;
 
-	return r && r->o.version.index == j->version && manager_is_leading(m);
+	return r && r->o.version.index == j->version;
 }
 
 /* Evaluates the listing. It runs on another thread. */
@@ -243,7 +242,7 @@ static void job_on_listing_error(void *arg, const char *line)
 static void job_listed(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct maintenance_job *j = arg;
-	struct swarm *s;
+	struct repository_maintenance *mt = j->maintenance;
 
 	j->restic = NULL;
 	j->listing = false;
@@ -255,13 +254,12 @@ static void job_listed(void *arg, int status, struct buf *output, const struct e
 		job_record(j, err_text(e));
 		return;
 	}
-	s = j->maintenance->swarm;
 	j->listed = *output;
 	*output = BUF_INIT(0);
-	forget_plan_init(&j->plan, manager_store(s->manager), &j->snapshots,
-			 manager_now_ns(s->manager));
+	forget_plan_init(&j->plan, manager_store(mt->manager), &j->snapshots,
+			 manager_now_ns(mt->manager));
 	j->evaluating = true;
-	engine_work(s->config.engine, job_evaluate, job_evaluated, j);
+	engine_work(mt->engine, job_evaluate, job_evaluated, j);
 }
 
 static void job_command_done(void *arg, int status, struct buf *output, const struct err *e)
@@ -283,9 +281,9 @@ static void job_command_done(void *arg, int status, struct buf *output, const st
 /* Encodes a piece of the state, or starts the next command. */
 static void job_advance(struct maintenance_job *j)
 {
-	struct swarm *s = j->maintenance->swarm;
+	struct repository_maintenance *mt = j->maintenance;
 	struct restic_command command = {
-		.repository = &store_repository(manager_store(s->manager))->repository,
+		.repository = &store_repository(manager_store(mt->manager))->repository,
 		.input = {(uint8_t *)j->input.p, j->input.len},
 		.background = j->run == &j->result.prune,
 		.lock_wait_ms = j->run == &j->result.prune ? LIMIT_MAINTENANCE_LOCK_MS : 0,
@@ -300,7 +298,7 @@ static void job_advance(struct maintenance_job *j)
 	if (!j->saving.data) {
 		*LIST_ADD(&j->commands.v[j->next]) = NULL;
 		command.args = (const char *const *)j->commands.v[j->next++].v;
-		j->restic = engine_restic_run(s->config.engine, &command);
+		j->restic = engine_restic_run(mt->engine, &command);
 		return;
 	}
 	more = j->saving.pull(j->saving.data, &piece);
@@ -313,7 +311,8 @@ static void job_advance(struct maintenance_job *j)
 }
 
 /* Begins the job that is due, or waits for the next one. */
-static void maintenance_choose(struct swarm_maintenance *mt, const struct store *s, int64_t now)
+static void maintenance_choose(struct repository_maintenance *mt, const struct store *s,
+			       int64_t now)
 {
 	struct strs snapshots = {0};
 	int64_t state = maintenance_state_due(s, now),
@@ -354,53 +353,50 @@ static bool job_must_yield(const struct maintenance_job *j, const struct store *
 
 static void maintenance_fire(struct world_timer *t)
 {
-	struct swarm_maintenance *mt = container_of(t, struct swarm_maintenance, timer);
-	struct manager *m = mt->swarm->manager;
+	struct repository_maintenance *mt = container_of(t, struct repository_maintenance, timer);
+	struct manager *m = mt->manager;
 
 	mt->soon = false;
 	if (mt->job && (!job_is_current(mt->job) || job_must_yield(mt->job, manager_store(m))))
 		job_drop(mt->job);
-	if (!mt->job && manager_is_leading(m) && store_repository(manager_store(m)))
+	if (!mt->job && store_repository(manager_store(m)))
 		maintenance_choose(mt, manager_store(m), manager_now_ns(m));
 	else if (mt->job && !mt->job->restic && !mt->job->evaluating && !mt->job->call)
 		job_advance(mt->job);
 }
 
-void swarm_maintenance_poke(struct swarm *s)
+/* Schedules a check of the store, unless one is about to happen or there is nothing to maintain. */
+static void maintenance_wake(struct repository_maintenance *mt)
 {
-	struct swarm_maintenance *mt = s->maintenance;
-
-	if (mt)
-		swarm_retention_poke(mt->delays);
-	if (mt && !mt->soon &&
-	    (mt->job || (store_count(manager_store(s->manager), KIND_REPOSITORY) &&
-			 manager_is_leading(s->manager))))
+	if (!mt->soon && (mt->job || store_count(manager_store(mt->manager), KIND_REPOSITORY)))
 		maintenance_arm(mt, CHECK_MS);
 }
 
 static void maintenance_on_applied(void *arg, uint64_t version, bool swapped)
 {
-	swarm_maintenance_poke(arg);
+	maintenance_wake(arg);
 }
 
-void swarm_maintenance_watch(struct swarm *s, struct manager *m)
+struct repository_maintenance *repository_maintenance_start(struct manager *m,
+							    struct engine *engine)
 {
-	struct swarm_maintenance *mt = TAKE_PTR(s->maintenance);
+	struct repository_maintenance *mt = xcalloc(1, sizeof *mt);
 
-	if (mt) {
-		if (mt->job)
-			job_drop(mt->job);
-		store_watch_remove(manager_store(s->manager), &mt->watch);
-		world_timer_stop(&s->world, &mt->timer);
-		swarm_retention_free(mt->delays);
-		free(mt);
-	}
-	if (!m)
-		return;
-	mt = s->maintenance = xcalloc(1, sizeof *mt);
-	*mt = (struct swarm_maintenance){.swarm = s,
-					 .watch = {.applied = maintenance_on_applied, .arg = s},
-					 .timer.fire = maintenance_fire,
-					 .delays = swarm_retention_new(s, m)};
+	*mt = (struct repository_maintenance){
+		.manager = m,
+		.engine = engine,
+		.watch = {.applied = maintenance_on_applied, .arg = mt},
+		.timer.fire = maintenance_fire};
 	store_watch_add(manager_store(m), &mt->watch);
+	maintenance_wake(mt);
+	return mt;
+}
+
+void repository_maintenance_stop(struct repository_maintenance *mt)
+{
+	if (mt->job)
+		job_drop(mt->job);
+	store_watch_remove(manager_store(mt->manager), &mt->watch);
+	world_timer_stop(manager_world(mt->manager), &mt->timer);
+	free(mt);
 }

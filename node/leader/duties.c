@@ -1,0 +1,54 @@
+/*
+ * The list of the leader's duties. See duties.h.
+ */
+#include "node/leader/duties.h"
+
+#include "base/mem.h"
+#include "node/leader/image_follower.h"
+#include "node/leader/repository_maintenance.h"
+#include "node/leader/retention_delays.h"
+#include "node/leader/stack_expirer.h"
+#include "node/leader/stack_guard.h"
+#include "node/leader/stack_poller.h"
+
+struct leader_duties {
+	struct stack_guard *guard;
+	struct stack_expirer *expirer;
+	struct image_follower *images;
+	struct stack_poller *poller;
+	struct retention_delays *delays;
+	struct repository_maintenance *maintenance;
+};
+
+struct leader_duties *leader_duties_start(struct manager *m, struct engine *engine)
+{
+	struct leader_duties *d = xcalloc(1, sizeof *d);
+
+	d->guard = stack_guard_start(m);
+	d->expirer = stack_expirer_start(m);
+	d->images = image_follower_start(m, engine);
+	d->poller = stack_poller_start(m, engine);
+	d->delays = retention_delays_start(m, engine);
+	d->maintenance = repository_maintenance_start(m, engine);
+	return d;
+}
+
+void leader_duties_stop(struct leader_duties *d)
+{
+	if (!d)
+		return;
+	repository_maintenance_stop(d->maintenance);
+	retention_delays_stop(d->delays);
+	stack_poller_stop(d->poller);
+	image_follower_stop(d->images);
+	stack_expirer_stop(d->expirer);
+	stack_guard_stop(d->guard);
+	free(d);
+}
+
+void leader_duties_follow_poll(struct leader_duties *d, const struct control_request *r,
+			       struct control_answer *ret)
+{
+	if (d)
+		stack_poller_serve(d->poller, r, ret);
+}
