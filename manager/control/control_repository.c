@@ -54,6 +54,8 @@ static void run_record(struct repository_run *run, const struct repository_run *
 		return;
 	run->ended = given->ended;
 	str_set(&run->error, given->error);
+	run->code = given->code;
+	run->code_ended = given->code_ended;
 	if (!given->error)
 		run->succeeded = given->succeeded;
 	run->succeeded = MIN_OF(run->succeeded, run->ended); /* the clock may have been set back */

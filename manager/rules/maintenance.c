@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
-#include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -49,7 +48,7 @@ bool maintenance_retention(const struct service *svc, struct retention *ret)
 
 bool maintenance_is_postponed(const struct swarm_repository *r)
 {
-	return str_has_prefix(str_or_empty(r->prune.error), MAINTENANCE_POSTPONED);
+	return repository_run_error(&r->prune) == REPOSITORY_ERROR_LOCKED;
 }
 
 bool maintenance_repository_is_busy(const struct store *s)

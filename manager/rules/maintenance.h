@@ -14,8 +14,6 @@
 	"backups are not enabled; an admin enables them with `shoal backup enable`"
 /* The only file in a snapshot of the swarm's state. */
 #define REPOSITORY_STATE_FILE "swarm.backup"
-/* The error of a retention that has met a lock begins with this. */
-#define MAINTENANCE_POSTPONED "it will be repeated"
 
 /* Returns whether a slot's backup is newer than the latest attempt to back up the state. */
 bool maintenance_state_is_pending(const struct store *s);

@@ -3,6 +3,8 @@
  */
 #include "model/swarm/repository.h"
 
+#include "base/str.h"
+
 #define T struct repository
 static const struct field repository_fields[] = {
 	FIELD_STR(T, 1, location, "Location", 0),
@@ -18,14 +20,32 @@ static const struct field repository_fields[] = {
 #undef T
 TABLE_DEFINE(repository, repository_fields, TABLE_REST(repository));
 
+static const char *const error_names[] = {"other", "locked"};
+
 #define T struct repository_run
 static const struct field repository_run_fields[] = {
 	FIELD_TIME(T, 1, ended, "EndedAt", FIELD_OMIT),
 	FIELD_TIME(T, 2, succeeded, "SucceededAt", FIELD_OMIT),
 	FIELD_STR(T, 3, error, "Error", FIELD_OMIT),
+	FIELD_ENUM(T, 4, code, NULL, 0, error_names),
+	FIELD_TIME(T, 5, code_ended, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(repository_run, repository_run_fields, TABLE_REST(repository_run));
+
+/* Derives the code from a message that was stored before feature level 9. Never change the text. */
+static enum repository_error legacy_error_code(const char *message)
+{
+	return str_has_prefix(str_or_empty(message), "it will be repeated")
+		       ? REPOSITORY_ERROR_LOCKED
+		       : REPOSITORY_ERROR_OTHER;
+}
+
+enum repository_error repository_run_error(const struct repository_run *run)
+{
+	return run->code_ended && run->code_ended == run->ended ? run->code
+								: legacy_error_code(run->error);
+}
 
 #define T struct swarm_repository
 static const struct field swarm_repository_fields[] = {

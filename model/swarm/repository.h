@@ -26,14 +26,29 @@ struct repository {
 };
 extern const struct table repository_table;
 
+enum repository_error {
+	REPOSITORY_ERROR_OTHER,  /* also if there is no error */
+	REPOSITORY_ERROR_LOCKED, /* a lock has postponed the removal of snapshots */
+};
+
 /* The outcome of something that the leader does to the repository from time to time. */
 struct repository_run {
 	int64_t ended;     /* the latest attempt */
 	int64_t succeeded; /* when the latest successful one started */
 	char *error;       /* why the latest attempt failed */
+	/*
+	 * The code of `error`, and the `ended` of the attempt that it belongs to. A leader before
+	 * feature level 9 keeps both unchanged when it records a later attempt, so read the code
+	 * with repository_run_error().
+	 */
+	enum repository_error code;
+	int64_t code_ended;
 	struct table_rest *rest;
 };
 extern const struct table repository_run_table;
+
+/* Returns the code of the latest attempt's error, whichever version has recorded it. */
+enum repository_error repository_run_error(const struct repository_run *run);
 
 /* KIND_REPOSITORY */
 struct swarm_repository {

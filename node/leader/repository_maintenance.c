@@ -113,7 +113,7 @@ static void job_record(struct maintenance_job *j, const char *error)
 			  j->run == &j->result.state ? "back up the swarm's state"
 						     : "remove old snapshots",
 			  error);
-	j->run->ended = manager_now_ns(m);
+	j->run->ended = j->run->code_ended = manager_now_ns(m);
 	j->run->error = xstrdup(error);
 	call = manager_control(m, &r, job_recorded, j);
 	if (call)
@@ -272,8 +272,11 @@ static void job_command_done(void *arg, int status, struct buf *output, const st
 		return;
 	if (status < 0 && j->forgotten.n) /* it may have left the one with the highest date */
 		j->result.highest_date = 0;
-	if (status == -EBUSY && j->run == &j->result.prune)
-		(void)err_wrap(&why, MAINTENANCE_POSTPONED);
+	if (status == -EBUSY && j->run == &j->result.prune) {
+		j->run->code = REPOSITORY_ERROR_LOCKED;
+		/* Leaders before feature level 9 recognise the lock by these words. */
+		(void)err_wrap(&why, "it will be repeated");
+	}
 	if (status < 0 || j->next == j->commands.n)
 		job_record(j, status < 0 ? err_text(&why) : NULL);
 }

@@ -394,7 +394,9 @@ static void a_lock_is_a_problem_only_if_it_lasts(void **state)
 	repository_add();
 	EDIT(swarm_repository, r, store_repository(store), {
 		r->prune.succeeded = MIDNIGHT - LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC;
-		r->prune.error = xstrdup(MAINTENANCE_POSTPONED ": locked");
+		r->prune.error = xstrdup("locked");
+		r->prune.code = REPOSITORY_ERROR_LOCKED;
+		r->prune.ended = r->prune.code_ended = MIDNIGHT - 1;
 	});
 	assert_found(MIDNIGHT, "", "");
 	assert_found(MIDNIGHT + 1, "repository-failing", "locked");

@@ -133,7 +133,10 @@ static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void 
 	assert_int_equal(forget_due(1), 0);
 	RECORD(.prune = {.succeeded = 3000, .ended = 4000, .error = TEXT("locked")});
 	assert_int_equal(forget_due(1), 4000 + RETRY);
-	RECORD(.prune = {.ended = 4100, .error = TEXT(MAINTENANCE_POSTPONED)});
+	RECORD(.prune = {.ended = 4100,
+			 .error = TEXT("any words"),
+			 .code = REPOSITORY_ERROR_LOCKED,
+			 .code_ended = 4100});
 	assert_int_equal(forget_due(1), 4100 + RETRY);
 	RECORD(.state = {.succeeded = 4200, .ended = 4300});
 	assert_int_equal(forget_due(1), 0);
@@ -148,6 +151,48 @@ static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void 
 	d->operation->to = xstrdup("node");
 	object_put(&d->o);
 	assert_int_equal(forget_due(0), INT64_MAX);
+}
+
+/* Records a failure as a leader of feature level 8 does, which keeps the fields that it lacks. */
+static void older_leader_record(int64_t ended, const char *error)
+{
+	struct swarm_repository *r = object_clone(&store_repository(store)->o);
+
+	r->prune.ended = ended;
+	str_set(&r->prune.error, error);
+	object_put(&r->o);
+}
+
+static void a_message_counts_only_if_its_attempt_has_no_code(void **state)
+{
+	RECORD(.state = {.succeeded = 9000, .ended = 9100});
+	older_leader_record(1000, "it will be repeated: locked");
+	assert_int_equal(forget_due(0), 0);
+	RECORD(.prune = {.ended = 2000, .error = TEXT("it will be repeated"), .code_ended = 2000});
+	assert_int_equal(forget_due(0), 2000 + RETRY);
+	older_leader_record(3000, "it will be repeated: locked");
+	assert_int_equal(forget_due(0), 0);
+	RECORD(.prune = {.ended = 4000,
+			 .error = TEXT("busy"),
+			 .code = REPOSITORY_ERROR_LOCKED,
+			 .code_ended = 4000});
+	assert_int_equal(forget_due(0), 0);
+	older_leader_record(5000, "no space");
+	assert_int_equal(forget_due(0), 5000 + RETRY);
+	older_leader_record(6000, NULL);
+	assert_int_equal(forget_due(0), 6000 + PERIOD);
+}
+
+static void the_code_of_a_lock_survives_a_correction_of_the_clock(void **state)
+{
+	struct repository_run run = {.ended = 4000,
+				     .error = TEXT("busy"),
+				     .code = REPOSITORY_ERROR_LOCKED,
+				     .code_ended = 4000};
+
+	(void)table_times_rewind(&repository_run_table, &run, 3000, 500);
+	assert_int_equal(run.ended, 3500);
+	assert_int_equal(repository_run_error(&run), REPOSITORY_ERROR_LOCKED);
 }
 
 static void runs_that_are_dated_in_the_future_are_repeated_at_once(void **state)
@@ -250,6 +295,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(the_state_is_saved_after_enabling_after_backups_and_daily),
 		CASE(snapshots_are_forgotten_after_backups_but_not_during_a_restore),
+		CASE(a_message_counts_only_if_its_attempt_has_no_code),
+		CASE(the_code_of_a_lock_survives_a_correction_of_the_clock),
 		CASE(runs_that_are_dated_in_the_future_are_repeated_at_once),
 		CASE(retention_spares_other_series_and_the_latest_recorded_snapshot),
 		CASE(a_schedule_has_a_default_retention_and_manual_backups_have_none),
