@@ -54,26 +54,42 @@ static bool spec_has_template(const struct service_spec *spec, const struct temp
 	       endpoint_host_ports_equal(spec->endpoint, t->endpoint);
 }
 
-bool service_good_stage(const struct store *view, struct service *s)
+bool service_good_spec_borrow(const struct store *view, const struct service *s,
+			      struct service_spec *ret)
 {
 	const struct template *t = service_good_find(view, s);
 	const struct service_version *v;
-	struct service_spec spec; /* shallow copy */
 	char id[TEMPLATE_ID_MAX];
 
-	if (!t || spec_has_template(s->previous_spec, t))
-		return t != NULL;
+	if (!t)
+		return false;
+	if (spec_has_template(s->previous_spec, t)) {
+		*ret = *s->previous_spec;
+		return true;
+	}
 	template_id(s->o.id, s->deployment->good_version, id);
 	v = (const struct service_version *)store_get(view, KIND_SERVICE_VERSION, id);
 	if (v && v->spec) {
-		spec = *v->spec;
+		*ret = *v->spec;
 	} else { /* it was too large for the history */
-		spec = s->spec;
-		spec.labels = t->service_labels;
-		spec.endpoint = t->endpoint;
+		*ret = s->spec;
+		ret->labels = t->service_labels;
+		ret->endpoint = t->endpoint;
 	}
-	spec.task = t->spec; /* the history has no registry credentials */
-	spec.mode = s->spec.mode;
+	ret->task = t->spec; /* the history has no registry credentials */
+	ret->mode = s->spec.mode;
+	return true;
+}
+
+bool service_good_stage(const struct store *view, struct service *s)
+{
+	const struct template *t = service_good_find(view, s);
+	struct service_spec spec;
+
+	if (!service_good_spec_borrow(view, s, &spec))
+		return false;
+	if (spec_has_template(s->previous_spec, t))
+		return true;
 	table_free(&service_spec_table, s->previous_spec);
 	s->previous_spec = table_dup(&service_spec_table, &spec);
 	table_done(&image_pins_table, &s->previous_images);

@@ -16,6 +16,12 @@ const struct template *service_good_find(const struct store *view, const struct 
  */
 const struct template *service_regular_find(const struct store *view, const struct service *s);
 /*
+ * Sets `ret` to a shallow copy of the spec of the last good version. Returns false if
+ * service_good_find() finds none.
+ */
+bool service_good_spec_borrow(const struct store *view, const struct service *s,
+			      struct service_spec *ret);
+/*
  * Makes the last good version the previous spec of `s`, with the current scale, so that a rollback
  * returns to it. Returns false, and changes nothing, if service_good_find() finds none.
  */

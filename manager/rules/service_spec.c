@@ -62,8 +62,8 @@ static const struct template *template_like(const struct store *view, const stru
 }
 
 /*
- * An update reruns a job. One that has or had a schedule runs only if the update has --force, which
- * a rollback never has.
+ * Reruns a job after an update. One that has or had a schedule runs only if the update has --force,
+ * which a rollback never has.
  */
 static void job_update(const struct service_spec *old, struct service *s, bool rollback,
 		       int64_t now_ns, struct clock_mark clock)
@@ -93,7 +93,10 @@ static bool tasks_are_equal(const struct service_spec *a, const struct service_s
 	       endpoint_host_ports_equal(a->endpoint, b->endpoint);
 }
 
-/* In a rollback, `saved` holds the image pins that `spec` had before. Otherwise it is NULL. */
+/*
+ * Replaces the spec with a copy of `spec`, and finds or creates its template. In a rollback,
+ * `saved` holds the image pins that `spec` had before. Otherwise it is NULL.
+ */
 static void spec_set(struct service *s, const struct service_spec *spec,
 		     const struct image_pins *saved, const struct store *view, int64_t now_ns,
 		     struct changes *out)
@@ -146,7 +149,10 @@ void service_update_forget(struct service *s)
 	table_free(&update_status_table, TAKE_PTR(s->update_status));
 }
 
-/* Release 0.2.0 recorded only the latest reset value. The previous spec may have an earlier one. */
+/*
+ * Records the previous spec's sticky reset value as used, because release 0.2.0 recorded only the
+ * latest one.
+ */
 static void previous_reset_remember(struct service *s)
 {
 	const char *before =
@@ -189,7 +195,10 @@ struct good_version {
 	uint64_t number, template;
 };
 
-/* A first version whose tasks are all ready counts, although its monitor period has not ended. */
+/*
+ * Returns the last good version. A first version whose tasks are all ready counts, although its
+ * monitor period has not ended.
+ */
 static struct good_version good_version_of(const struct store *view, const struct service *s)
 {
 	const struct deployment *d = service_deployment(s);
@@ -213,57 +222,161 @@ static void deployment_follow(struct service *s, struct good_version good, int64
 	s->deployment->good_template = good.template;
 }
 
-void service_spec_change(struct service *s, const struct service_spec *spec,
-			 const struct store *view, int64_t now_ns, struct changes *out)
-{
-	bool same_task = tasks_are_equal(&s->spec, spec), open = update_is_open(s->update_status);
-	bool resumes = service_is_paused(s) && !change_only_scales(s, spec);
-	bool changed = !table_equal(&service_spec_table, &s->spec, spec);
-	/* Unpromoted canaries never become the rollback target, unless this change aborts them. */
-	bool trying = service_canary(s) && !tasks_are_equal(s->previous_spec, spec);
-	bool canaries = canary_count(&spec->labels, 1) &&
-			(service_canary(s) ? trying : !same_task && service_takes_canaries(s));
-	/* Neither does a route that has failed. */
-	bool keeps_previous =
-		trying || (s->previous_spec && same_task && open) ||
-		(service_route_can_roll_back(s) && s->deployment->state == DEPLOYMENT_FAILED);
-	struct good_version good = good_version_of(view, s);
-	/* A deployment that is under way checks the new route with its own tasks. */
-	bool reroutes = service_route_needs_deployment(s, spec) &&
-			good.template == s->template_version && !open && !service_canary(s) &&
-			proxy_enabled(view) &&
-			(service_update_is_over(s) || service_route_is_on_trial(s));
-	struct canary_status status = {.stable_template = service_regular_template(s)};
+/* ---- Changes of the spec ---- */
 
+/* What a new spec does to the service's tasks. */
+enum change_class {
+	CHANGE_IN_PLACE, /* no run begins, and one that is in progress continues */
+	CHANGE_PROMOTES, /* the same, but it turns canaries off, which promotes those that run */
+	CHANGE_ROLLS,    /* a run begins, without canaries */
+	CHANGE_CANARIES, /* a run begins, with canaries beside the regular tasks */
+	CHANGE_CANARIES_BESIDE_GOOD, /* the same, beside the tasks of an earlier good version */
+};
+
+/* What a rollback returns to after the change. It is stored as the previous spec. */
+enum rollback_target {
+	ROLLBACK_UNCHANGED,
+	ROLLBACK_RESCALED,     /* the same spec as before, with the new replica count */
+	ROLLBACK_TO_REPLACED,  /* the spec that the change replaces */
+	ROLLBACK_TO_LAST_GOOD, /* the last good version */
+};
+
+/* Returns whether there are unpromoted canaries, and `spec` does not return to the stable tasks. */
+static bool change_continues_canaries(const struct service *s, const struct service_spec *spec)
+{
+	return service_canary(s) && !tasks_are_equal(s->previous_spec, spec);
+}
+
+/* Returns whether the change resumes a paused update, which scaling alone does not. */
+static bool change_resumes(const struct service *s, const struct service_spec *spec)
+{
+	return service_is_paused(s) && !change_only_scales(s, spec);
+}
+
+/*
+ * Returns whether the change needs a deployment to test a route against the good tasks that are
+ * running. If new tasks are being deployed, their deployment tests the route instead.
+ */
+static bool change_tests_route(const struct store *view, const struct service *s,
+			       const struct service_spec *spec)
+{
+	return service_route_needs_deployment(s, spec) &&
+	       good_version_of(view, s).template == s->template_version &&
+	       !update_is_open(s->update_status) && !service_canary(s) && proxy_enabled(view) &&
+	       (service_update_is_over(s) || service_route_is_on_trial(s));
+}
+
+/* Returns what `spec` does to the tasks of `s`. */
+static enum change_class change_classify(const struct store *view, const struct service *s,
+					 const struct service_spec *spec)
+{
+	bool same_tasks = tasks_are_equal(&s->spec, spec);
+	bool wants_canaries = canary_count(&spec->labels, 1) > 0;
+	struct service_spec good;
+
+	if (same_tasks && !change_resumes(s, spec) && !change_tests_route(view, s, spec))
+		return change_continues_canaries(s, spec) && !wants_canaries ? CHANGE_PROMOTES
+									     : CHANGE_IN_PLACE;
+	if (!wants_canaries)
+		return CHANGE_ROLLS;
+	if (service_canary(s))
+		return change_continues_canaries(s, spec) ? CHANGE_CANARIES : CHANGE_ROLLS;
+	if (same_tasks || !service_takes_canaries(s))
+		return CHANGE_ROLLS;
+	if (!service_good_spec_borrow(view, s, &good))
+		return CHANGE_CANARIES;
+	/* A return to the last good version has nothing to be compared with. */
+	return tasks_are_equal(&good, spec) ? CHANGE_ROLLS : CHANGE_CANARIES_BESIDE_GOOD;
+}
+
+/* Returns whether the current spec has only changed a route, and that deployment has failed. */
+static bool route_has_failed(const struct service *s)
+{
+	return service_route_can_roll_back(s) && s->deployment->state == DEPLOYMENT_FAILED;
+}
+
+/*
+ * Returns what a rollback must return to after the change. That is normally the replaced spec, but
+ * not if it has unpromoted canaries or a failed route, or if its update continues.
+ */
+static enum rollback_target rollback_target_choose(const struct service *s,
+						   const struct service_spec *spec,
+						   enum change_class change)
+{
+	bool same_tasks = tasks_are_equal(&s->spec, spec);
+	bool update_continues = same_tasks && s->previous_spec && update_is_open(s->update_status);
+
+	if (change == CHANGE_CANARIES_BESIDE_GOOD)
+		return ROLLBACK_TO_LAST_GOOD;
+	if (change_continues_canaries(s, spec))
+		return same_tasks ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
+	if (update_continues || route_has_failed(s))
+		return change_only_scales(s, spec) ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
+	return table_equal(&service_spec_table, &s->spec, spec) ? ROLLBACK_UNCHANGED
+								: ROLLBACK_TO_REPLACED;
+}
+
+/* Updates the previous spec. Call it before `spec` replaces the current one. */
+static void rollback_target_set(const struct store *view, struct service *s,
+				const struct service_spec *spec, enum rollback_target target)
+{
 	previous_reset_remember(s);
-	if (same_task && (trying || (keeps_previous && change_only_scales(s, spec))))
+	switch (target) {
+	case ROLLBACK_UNCHANGED:
+		break;
+	case ROLLBACK_RESCALED:
 		previous_scale(s, service_replicas(spec));
-	if (canaries && !trying && service_good_stage(view, s)) {
-		/* They are tried against the last good version, unless they would be that version.
-		 */
-		status.stable_template = good.template;
-		keeps_previous = canaries = !tasks_are_equal(s->previous_spec, spec);
-	}
-	if (changed && !keeps_previous) {
+		break;
+	case ROLLBACK_TO_REPLACED:
 		table_free(&service_spec_table, s->previous_spec);
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
 		table_done(&image_pins_table, &s->previous_images);
 		service_images_save(view, s, &s->previous_images);
+		break;
+	case ROLLBACK_TO_LAST_GOOD:
+		(void)service_good_stage(view, s);
+		break;
 	}
-	spec_set(s, spec, NULL, view, now_ns, out);
-	if (same_task && !resumes && !reroutes) {
-		service_update_forget(s);
-		if (trying && !canaries)
-			service_canary_promote(s, now_ns);
-		return;
-	}
-	run_begin(s);
-	deployment_follow(s, good, now_ns);
-	if (canaries)
-		s->deployment->canary = xmemdup(&status, sizeof status);
 }
 
-/* An abort keeps canaries turned on, although the aborted update may have done that. */
+void service_spec_change(struct service *s, const struct service_spec *spec,
+			 const struct store *view, int64_t now_ns, struct changes *out)
+{
+	enum change_class change = change_classify(view, s, spec);
+	struct good_version good = good_version_of(view, s);
+	struct canary_status canaries = {.stable_template = change == CHANGE_CANARIES_BESIDE_GOOD
+								    ? good.template
+								    : service_regular_template(s)};
+
+	rollback_target_set(view, s, spec, rollback_target_choose(s, spec, change));
+	spec_set(s, spec, NULL, view, now_ns, out);
+	switch (change) {
+	case CHANGE_IN_PLACE:
+		service_update_forget(s);
+		break;
+	case CHANGE_PROMOTES:
+		service_update_forget(s);
+		service_canary_promote(s, now_ns);
+		break;
+	case CHANGE_ROLLS:
+		run_begin(s);
+		deployment_follow(s, good, now_ns);
+		break;
+	case CHANGE_CANARIES:
+	case CHANGE_CANARIES_BESIDE_GOOD:
+		run_begin(s);
+		deployment_follow(s, good, now_ns);
+		s->deployment->canary = xmemdup(&canaries, sizeof canaries);
+		break;
+	}
+}
+
+/* ---- Rollbacks ---- */
+
+/*
+ * Copies the canary labels to `to`, so that an abort leaves canaries turned on even if the aborted
+ * update has introduced them.
+ */
 static void canary_labels_keep(const struct service *s, struct service_spec *to)
 {
 	static const char *const names[] = {CANARY_LABEL, CANARY_WEIGHT_LABEL, CANARY_AUTO_LABEL};
@@ -276,7 +389,7 @@ static void canary_labels_keep(const struct service *s, struct service_spec *to)
 			strmap_set(&to->labels, names[i], strmap_get(&s->spec.labels, names[i]));
 }
 
-/* An automatic rollback belongs to the deployment that has failed. */
+/* Makes an automatic rollback a part of the deployment that has failed. */
 static void deployment_roll_back(struct service *s, int64_t now_ns)
 {
 	struct deployment *d = s->deployment;
