@@ -1,9 +1,13 @@
 /*
  * Tests this node's tunnels, and responds to the tests of other nodes.
  *
- * Each request for a usage report starts a round. A round reads the overlays' counters on the
- * thread pool, chooses its tests, and repeats their probes until all have a response or the
- * attempts are used up. See "Tunnel tests" in agent/network/overlay/README.md.
+ * Each request for a usage report starts a round. A round begins with a survey, which reads the
+ * overlays' counters and opens the sockets. It then chooses its tests, one for each peer and kind
+ * of tunnel, and repeats their probes until all have a response or the attempts are used up.
+ *
+ * A test has a small probe, which shows that the tunnel works at all, and may have a large one,
+ * which shows that it carries full-size packets. See "Tunnel tests" in
+ * agent/network/overlay/README.md.
  */
 #include "agent/network/overlay/tunnel_tester.h"
 
@@ -25,71 +29,92 @@
 
 #define READS_MAX 64 /* from one socket in one event-loop iteration */
 
-/* This node's end of one kind of tunnel. */
+/* The socket on which this node sends and receives the probes of one kind of tunnel. */
 struct channel {
-	int fd;           /* -1 while the node does not take part in tests of this kind */
-	struct net_ip ip; /* this and the next two are what the socket was opened for */
+	int fd;        /* -1 while the node does not take part in tests of this kind */
+	unsigned size; /* bytes in a large probe; 0 if unknown */
+
+	/* The socket must be opened again when one of these changes. */
+	struct net_ip ip;
 	uint16_t port;
-	uint64_t life;
-	unsigned size; /* of a full-size probe; 0 if unknown */
+	uint64_t life; /* see struct tunnel_end; 0 for the plain tunnel */
 };
 
-/* The test of one kind of tunnel to one node. It lasts until the next round begins. */
+/* The test of one kind of tunnel to one peer. It lasts until the next round begins. */
 struct tunnel_test {
-	struct tunnel_probe request;
-	struct net_ip to;
 	enum tunnel_kind kind;
-	bool small, large;             /* these probes have had no response */
-	bool confirms;                 /* a failure confirms an earlier one */
-	bool heard_small, heard_large; /* such requests of the other node have arrived */
-	bool outbound;         /* they did during the previous test, whose own probes were lost */
-	struct net_ip refused; /* a source address for which the tunnel filter drops packets */
-	enum tunnel_direction refused_direction;
+	struct net_ip to;            /* the peer's data path address */
+	struct tunnel_probe request; /* the large probe; the small one differs only in its size */
+
+	/* The test fails if a probe is still unanswered when the round ends. */
+	bool small_unanswered;
+	bool large_unanswered; /* false from the start if the test has no large probe */
+
+	/* It also fails if probes arrive from an address that the tunnel filter would drop. */
+	struct net_ip refused_source; /* that address; its family is 0 if there is none */
+	enum tunnel_direction refused_direction; /* outbound if it is this node's address */
+
+	/* The peer runs its own test. Its probes show that the inbound direction works. */
+	bool peer_probe_arrived;
+	bool peer_large_probe_arrived;
+
+	/* These follow from the previous test of the same tunnel, and qualify a failure. */
+	bool failure_is_confirmed;            /* see `confirmed` in struct tunnel_loss */
+	enum tunnel_direction loss_direction; /* see loss_direction_of() */
 };
 
 struct tunnel_tester {
 	struct networks *nets;
-	int epoll; /* of the channels' sockets */
-	uv_poll_t poll;
-	uv_timer_t timer;
 	struct channel channels[TUNNEL_KINDS];
-	struct tunnel_targets targets;
-	LIST_OF(struct tunnel_test) tests;
-	struct tunnel_report report; /* only `failed` waits for the end of a round */
-	uint64_t packets;            /* that the overlays had sent at the last round */
-	unsigned rounds, attempts;
-	uint64_t second; /* of loop time, in which `responses` were sent */
-	unsigned responses;
+	int epoll;      /* contains the channels' sockets; -1 if it could not be created */
+	uv_poll_t poll; /* watches `epoll` */
+	bool open_failure_logged; /* a socket could not be opened in the last round */
+
+	struct tunnel_targets targets; /* the peers that the manager has named */
+	struct tunnel_report report;   /* its `failed` is updated only at the end of a round */
+	uint64_t packets_sent;         /* by all overlays, as of the last survey */
+	unsigned rounds;               /* the number of rounds that have had targets */
+
+	/* The current round, or the last one. */
 	bool running;
-	bool warned;             /* that a socket could not be opened */
-	void (*done)(void *arg); /* NULL once the tests are stopped */
+	LIST_OF(struct tunnel_test) tests;
+	unsigned attempts;       /* how often its unanswered probes have been sent */
+	uv_timer_t timer;        /* starts the next attempt; inactive during the survey */
+	void (*done)(void *arg); /* called at its end; NULL once the tests are stopped */
 	void *arg;
+
+	/* The rate limit for responses to peers. */
+	uint64_t limit_second;   /* a second of the event loop's clock */
+	unsigned limit_requests; /* the requests that have arrived in that second */
 };
 
 /* ---- Probes ---- */
 
 static bool test_has_failed(const struct tunnel_test *test)
 {
-	return test->small || test->large || test->refused.family;
+	return test->small_unanswered || test->large_unanswered || test->refused_source.family;
 }
 
+/* Adds a failed test to the report. */
 static void loss_report(struct tunnel_tester *t, struct tunnel_test *test)
 {
-	struct tunnel_loss loss = {
-		.node = test->request.to, .kind = test->kind, .confirmed = test->confirms};
+	struct tunnel_loss loss = {.node = test->request.to,
+				   .kind = test->kind,
+				   .confirmed = test->failure_is_confirmed};
 	char source[NET_IP_TEXT];
 
-	if (test->refused.family) {
-		net_ip_format(&test->refused, source);
+	if (test->refused_source.family) {
+		net_ip_format(&test->refused_source, source);
 		loss.source = source;
 		loss.direction = test->refused_direction;
 	} else {
-		loss.size = test->small ? 0 : test->request.size;
-		loss.direction = test->outbound ? TUNNEL_OUTBOUND : TUNNEL_EITHER;
+		loss.size = test->small_unanswered ? 0 : test->request.size;
+		loss.direction = test->loss_direction;
 	}
 	tunnel_loss_add(&t->report, &loss);
 }
 
+/* Replaces the report's failures with those of this round, and calls `done`. */
 static void round_end(struct tunnel_tester *t)
 {
 	(void)uv_timer_stop(&t->timer);
@@ -106,11 +131,12 @@ static void round_end(struct tunnel_tester *t)
 static bool tests_have_responses(const struct tunnel_tester *t)
 {
 	LIST_EACH (test, &t->tests)
-		if (test->small || test->large)
+		if (test->small_unanswered || test->large_unanswered)
 			return false;
 	return true;
 }
 
+/* Sends the unanswered probes, or ends the round if there are none or no attempt is left. */
 static void attempt_fire(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;
@@ -123,10 +149,10 @@ static void attempt_fire(uv_timer_t *timer)
 	LIST_EACH (test, &t->tests) {
 		struct tunnel_probe p = test->request;
 
-		if (test->large)
+		if (test->large_unanswered)
 			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
 		p.size = 0;
-		if (test->small)
+		if (test->small_unanswered)
 			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
 	}
 	t->attempts++;
@@ -151,7 +177,10 @@ static struct tunnel_probe probe_for(const struct networks *nets, const char *no
 	return p;
 }
 
-/* Probes bypass the filter that guards plain tunnels, so their source is checked here. */
+/*
+ * Returns whether the tunnel filter would drop packets from the probe's source. Probes bypass that
+ * filter, which guards only plain tunnels.
+ */
 static bool source_is_unknown(const struct tunnel_tester *t, enum tunnel_kind kind,
 			      const struct tunnel_probe *p)
 {
@@ -169,25 +198,29 @@ static bool sources_contain(const struct strs *sources, const struct net_ip *ip)
 	return false;
 }
 
-/* A filter lacks the nodes that share no overlay yet, so the managers' lists count too. */
+/*
+ * Records a response, and any source address that either node would refuse. A filter lacks the
+ * nodes that share no overlay yet, so an address that the managers list is not reported.
+ */
 static void response_take(struct tunnel_tester *t, struct tunnel_test *test,
 			  const struct tunnel_probe *p)
 {
-	test->small = false;
-	test->large &= p->size != test->request.size;
+	test->small_unanswered = false;
+	test->large_unanswered &= p->size != test->request.size;
 	if (p->unknown.family && !sources_contain(&t->targets.sources, &p->unknown)) {
-		test->refused = p->unknown;
+		test->refused_source = p->unknown;
 		test->refused_direction = TUNNEL_OUTBOUND;
 	} else if (source_is_unknown(t, test->kind, p)) {
 		LIST_EACH (target, &t->targets.list)
 			if (strcmp(str_or_empty(target->node), p->from) == 0 &&
 			    !sources_contain(&target->sources, &p->source)) {
-				test->refused = p->source;
+				test->refused_source = p->source;
 				test->refused_direction = TUNNEL_INBOUND;
 			}
 	}
 }
 
+/* Records that a peer's probe has arrived, and responds unless the rate limit is reached. */
 static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
 			  const struct tunnel_probe *p)
 {
@@ -196,12 +229,12 @@ static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
 	uint64_t second = uv_now(t->nets->loop) / 1000;
 
 	if (test) {
-		test->heard_small = true;
-		test->heard_large |= p->size >= test->request.size;
+		test->peer_probe_arrived = true;
+		test->peer_large_probe_arrived |= p->size >= test->request.size;
 	}
-	t->responses = second == t->second ? t->responses + 1 : 1;
-	t->second = second;
-	if (t->responses > LIMIT_TUNNEL_RESPONSES)
+	t->limit_requests = second == t->limit_second ? t->limit_requests + 1 : 1;
+	t->limit_second = second;
+	if (t->limit_requests > LIMIT_TUNNEL_RESPONSES)
 		return;
 	response.response = true;
 	if (source_is_unknown(t, kind, p))
@@ -209,7 +242,10 @@ static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
 	tunnel_probe_send(&t->nets->host, t->channels[kind].fd, &p->from_ip, &response);
 }
 
-/* A response counts even after its round, because the other daemon may only have been slow. */
+/*
+ * Reads probes from a channel. A response counts even after its round has ended, because the peer's
+ * daemon may only have been slow.
+ */
 static void probes_read(struct tunnel_tester *t, enum tunnel_kind kind)
 {
 	const struct channel *c = &t->channels[kind];
@@ -242,6 +278,7 @@ static void on_probes(uv_poll_t *poll, int status, int events)
 
 /* ---- Choosing the tests ---- */
 
+/* Returns whether both nodes can use this kind of tunnel. Sets `ret` to the target's address. */
 static bool target_is_testable(const struct tunnel_tester *t, const struct tunnel_target *target,
 			       enum tunnel_kind kind, struct net_ip *ret)
 {
@@ -255,6 +292,20 @@ static bool target_is_testable(const struct tunnel_tester *t, const struct tunne
 }
 
 /*
+ * Returns the direction in which a finished test lost its probes. It is outbound if the peer's
+ * probes of that size arrived meanwhile, and unknown otherwise.
+ */
+static enum tunnel_direction loss_direction_of(const struct tunnel_test *test)
+{
+	if (test->small_unanswered)
+		return test->peer_probe_arrived ? TUNNEL_OUTBOUND : TUNNEL_EITHER;
+	return test->large_unanswered && test->peer_large_probe_arrived ? TUNNEL_OUTBOUND
+									: TUNNEL_EITHER;
+}
+
+/*
+ * Replaces the tests with those of a new round.
+ *
  * A node that has traffic, or has just started, tests all its targets. An idle one tests one of
  * them now and then. A failed test is repeated in every round.
  *
@@ -273,7 +324,7 @@ static void tests_choose(struct tunnel_tester *t)
 
 	for (size_t i = 0; i < n * TUNNEL_KINDS; i++) {
 		const struct tunnel_target *target = &t->targets.list.v[i / TUNNEL_KINDS];
-		struct tunnel_test test = {.kind = i % TUNNEL_KINDS, .small = true};
+		struct tunnel_test test = {.kind = i % TUNNEL_KINDS, .small_unanswered = true};
 		const struct tunnel_test *last;
 		bool failed, full;
 
@@ -283,11 +334,11 @@ static void tests_choose(struct tunnel_tester *t)
 		failed = last && test_has_failed(last);
 		full = failed || t->report.busy || !t->report.tested;
 		test.request = probe_for(t->nets, target->node, t->channels[test.kind].size);
-		test.large = test.request.size &&
-			     (full || unwatched || t->rounds % LIMIT_TUNNEL_LARGE_ROUNDS == 0);
-		test.confirms = failed && (last->confirms || target->alive);
-		test.outbound = last && (last->small ? last->heard_small
-						     : last->large && last->heard_large);
+		test.large_unanswered =
+			test.request.size &&
+			(full || unwatched || t->rounds % LIMIT_TUNNEL_LARGE_ROUNDS == 0);
+		test.failure_is_confirmed = failed && (last->failure_is_confirmed || target->alive);
+		test.loss_direction = last ? loss_direction_of(last) : TUNNEL_EITHER;
 		if (full || i / TUNNEL_KINDS == sample)
 			*LIST_ADD(&tests) = test;
 	}
@@ -297,15 +348,17 @@ static void tests_choose(struct tunnel_tester *t)
 
 /* ---- Preparing a round ---- */
 
+/* The work of a round that enters network namespaces, and so runs on the thread pool. */
 struct survey {
 	struct net_op op;
 	char node[ID_CLUSTER_LEN + 1];
-	struct strs overlays[TUNNEL_KINDS];
-	struct channel channels[TUNNEL_KINDS]; /* as they should be; `fd` is set if it is new */
-	bool opens[TUNNEL_KINDS];
-	uint64_t packets;
+	struct strs overlays[TUNNEL_KINDS];    /* the IDs of the overlays that are up */
+	struct channel channels[TUNNEL_KINDS]; /* as they should be; only a new socket is in `fd` */
+	bool needs_socket[TUNNEL_KINDS];
+	uint64_t packets_sent; /* by all those overlays */
 };
 
+/* Reads the overlays' packet counters and MTUs, and opens the new sockets. */
 static void survey_run(struct net_op *op)
 {
 	struct survey *s = container_of(op, struct survey, op);
@@ -317,22 +370,23 @@ static void survey_run(struct net_op *op)
 
 		STRS_EACH (id, &s->overlays[kind])
 			tunnel_usage_add(&op->host, id, &usage);
-		s->packets += usage.packets;
+		s->packets_sent += usage.packets;
 		if (usage.mtu) /* encryption adds its overhead only after the probe's socket */
 			c->size = usage.mtu + net_overlay_overhead(&plain);
 		c->size = MIN_OF(c->size, LIMIT_TUNNEL_PROBE);
-		if (s->opens[kind])
+		if (s->needs_socket[kind])
 			c->fd = tunnel_probe_open(&op->host, s->node, &c->ip,
 						  kind == TUNNEL_ENCRYPTED, &op->job.err);
 	}
 }
 
+/* Applies the survey's result to a channel and to the report. */
 static void channel_update(struct tunnel_tester *t, enum tunnel_kind kind, struct survey *s)
 {
 	struct channel *c = &t->channels[kind], *wanted = &s->channels[kind];
 	struct epoll_event event = {.events = EPOLLIN};
 
-	if (s->opens[kind] || !wanted->ip.family) {
+	if (s->needs_socket[kind] || !wanted->ip.family) {
 		fd_close_at(&c->fd);
 		*c = *wanted;
 		if (c->fd >= 0 && (!t->done || strcmp(s->node, t->nets->node) != 0 ||
@@ -345,6 +399,9 @@ static void channel_update(struct tunnel_tester *t, enum tunnel_kind kind, struc
 	strs_done(&s->overlays[kind]);
 }
 
+/*
+ * Applies the survey's results, and sends the round's first probes unless the tests have stopped.
+ */
 static void survey_end(struct net_op *op)
 {
 	auto_free struct survey *s = container_of(op, struct survey, op);
@@ -353,11 +410,11 @@ static void survey_end(struct net_op *op)
 	t->report.kinds = t->report.used = 0;
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
 		channel_update(t, kind, s);
-	if (op->job.err.code && !t->warned)
+	if (op->job.err.code && !t->open_failure_logged)
 		log_warn("%s", err_text(&op->job.err));
-	t->warned = op->job.err.code;
-	t->report.busy = s->packets != t->packets;
-	t->packets = s->packets;
+	t->open_failure_logged = op->job.err.code;
+	t->report.busy = s->packets_sent != t->packets_sent;
+	t->packets_sent = s->packets_sent;
 	t->attempts = 0;
 	t->running = t->done && !t->nets->closing;
 	if (!t->running)
@@ -366,6 +423,7 @@ static void survey_end(struct net_op *op)
 	attempt_fire(&t->timer);
 }
 
+/* Determines which channels the node needs, and starts the survey. */
 static void survey_start(struct tunnel_tester *t)
 {
 	struct networks *nets = t->nets;
@@ -391,7 +449,7 @@ static void survey_start(struct tunnel_tester *t)
 
 		wanted->fd = -1;
 		wanted->port = nets->host.vxlan_port;
-		s->opens[kind] =
+		s->needs_socket[kind] =
 			wanted->ip.family && (c->fd < 0 || !net_ip_equal(&c->ip, &wanted->ip) ||
 					      c->port != wanted->port || c->life != wanted->life);
 	}
