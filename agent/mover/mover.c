@@ -187,6 +187,26 @@ static bool activity_is_blocked(const struct mover_state *m, const struct activi
 	return x->order.copy && sweep_may_remove(m, x->order.copy);
 }
 
+/* Returns whether the activity must not start before its order is on disk, and it is not yet. */
+static bool activity_awaits_save(const struct activity *x, const struct activity_action *action)
+{
+	return action->durable && !activity_is_saved(x) &&
+	       (x->phase == ACTIVITY_NEW || x->phase == ACTIVITY_CONFIRMED);
+}
+
+/*
+ * Fails a waiting activity if its order cannot be stored. The managers take a failure to mean that
+ * nothing has changed on the node, and that is certain only for a new order: an earlier daemon may
+ * have begun a confirmed one. A standing activity has no final result, so it keeps waiting too.
+ */
+static void activity_refuse_unsaved(struct activity *x, const struct activity_action *action)
+{
+	const struct err *why = activity_save_error(x);
+
+	if (why && x->phase == ACTIVITY_NEW && !action->standing)
+		activity_refuse(x, why);
+}
+
 /* Starts an activity that is not working and has no result, unless it has to wait. */
 static void activity_start(struct mover_state *m, struct activity *x)
 {
@@ -200,31 +220,26 @@ static void activity_start(struct mover_state *m, struct activity *x)
 	}
 	if (activity_is_blocked(m, x, action))
 		return;
-	if (action->durable && !activity_is_saved(x) &&
-	    (x->phase == ACTIVITY_NEW || x->phase == ACTIVITY_CONFIRMED)) {
-		/*
-		 * A failure means that nothing has changed, which is known only of a new activity.
-		 */
-		if (x->phase == ACTIVITY_NEW && !action->standing && activity_save_error(x))
-			activity_refuse(x, activity_save_error(x));
+	if (activity_awaits_save(x, action)) {
+		activity_refuse_unsaved(x, action);
 		return;
 	}
 	activity_advance(x, ACTIVITY_ON_START);
 	engine_hold(m->engine);
 	action->start(x);
-	if (x->phase == ACTIVITY_WITHDRAWING)
+	if (x->phase == ACTIVITY_WITHDRAWING) /* a withdrawn lease starts only to be released */
 		action->stop(x);
 }
 
-/* ---- Doubts ---- */
+/* ---- Lost state (see README.md) ---- */
 
 /*
- * A node that has lost its file takes itself to be bound by every lease that it is ordered to hold.
- * It is sure again once those are in force, and the volumes that it has to give up are renamed.
+ * Recovers from the loss of the file of orders. Binds the node by every lease that it is ordered to
+ * hold, and lets tasks start again once those are in force and its former volumes are renamed.
  */
 static void lost_step(struct mover_state *m)
 {
-	bool sure = mover_has_orders(m);
+	bool recovered = mover_has_orders(m);
 	struct activity *x;
 
 	DL_FOREACH (m->activities, x) {
@@ -234,9 +249,9 @@ static void lost_step(struct mover_state *m)
 			x->binding = ACTIVITY_BINDING;
 			save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 		}
-		sure &= x->binding != ACTIVITY_BINDING && x->order.action != ORDER_RETIRE;
+		recovered &= x->binding != ACTIVITY_BINDING && x->order.action != ORDER_RETIRE;
 	}
-	if (sure) {
+	if (recovered) {
 		trust_phase_apply(&m->trust, TRUST_ON_RECOVERED);
 		save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 	} else if (mover_has_orders(m)) {
@@ -244,6 +259,7 @@ static void lost_step(struct mover_state *m)
 	}
 }
 
+/* Returns why no task that writes to a local volume may start, or NULL. */
 static const char *mover_start_refusal(const struct mover_state *m)
 {
 	if (mover_is_outdated(m))
@@ -411,8 +427,7 @@ static bool strs_are_same(const struct strs *a, const struct strs *b)
 	return a->n == b->n;
 }
 
-/* Returns whether the sender has lost changes that the node has seen. Only a take-over mends that.
- */
+/* Returns whether the sender has lost changes that the node has seen since the last take-over. */
 static bool orders_are_outdated(const struct mover_state *m, const struct volume_orders *o)
 {
 	const struct volume_orders *own = &m->context;

@@ -2,7 +2,7 @@
  * A pass: one run of rsync between two nodes, over a STREAM_VOLUME of its own.
  *
  * Sender (send.c)                           Receiver (receive.c)
- * ACTIVITY_FRAME_ORDER  ------------------->
+ * ACTIVITY_FRAME_ORDER ------------------>
  *                     <-------------------  PASS_READY
  * PASS_CHANGED ..., PASS_BEGIN  --------->  marks the changed files (files/marks.h)
  * PASS_DATA ...       <------------------>  PASS_DATA ...
