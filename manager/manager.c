@@ -184,6 +184,13 @@ static bool node_is_absent(void *arg, const char *node)
 	return !m->closing && dispatcher_node_is_absent(m->services->dispatcher, node);
 }
 
+static bool lease_is_unconfirmed(void *arg, const char *slot_id)
+{
+	struct manager *m = arg;
+
+	return m->closing || dispatcher_lease_is_unconfirmed(m->services->dispatcher, slot_id);
+}
+
 static const struct canary_trial *manager_canary_trial(void *arg, const struct service *s,
 						       int64_t *ret_delay)
 {
@@ -303,6 +310,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 						    .leader = manager_on_leader,
 						    .members = manager_on_members,
 						    .is_absent = node_is_absent,
+						    .lease_is_unconfirmed = lease_is_unconfirmed,
 						    .canary_trial = manager_canary_trial,
 						    .applied = manager_on_applied}};
 	int rc;

@@ -6,7 +6,7 @@
  * partitions, a lost quorum and nodes that are wrongly taken for down. A node may get any list of
  * orders that the store has ever had, and the leader any result that a node has ever reported.
  * Daemons restart and hosts lose power between any two steps. Raft is taken as correct. Once, either
- * the holder loses its file, or the only manager starts from a copy that lacks the failover.
+ * the holder loses its file, or the only manager starts from a copy that lacks the failover's end.
  *
  * Defining one of these macros removes a safeguard, and spin must then find two writers:
  *
@@ -213,7 +213,8 @@ inline lease_end()
 #endif
 
 #define RESTORE(v) d_step { ROOM && promoted && !mishap -> \
-	mishap = true; lease = lease_at[v]; state = (lease -> HELD : NONE); operation = NONE; \
+	mishap = true; lease = lease_at[v]; state = (lease -> HELD : NONE); \
+	operation = (operation_at[v] == INSTALLING -> INSTALLING : NONE); \
 	orders_change(); copied = v; restored = version }
 
 /* The leader: lease_record(), volumes_failover.c and volumes_operation.c. */
@@ -250,7 +251,7 @@ active proctype leader()
 	:: d_step { ROOM && operation == INSTALLING && (installed & BIT(version)) ->
 		assert(!lossless || !unsent);
 		operation = COMMITTED; promoted = true; orders_change() }
-	:: RESTORE(0) :: RESTORE(1)
+	:: RESTORE(0) :: RESTORE(1) :: RESTORE(2)
 	:: d_step { restored && lease && GRANTS(g_version) == lease -> vouched = true }
 	od
 }

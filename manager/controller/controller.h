@@ -46,6 +46,9 @@ struct controller_step {
 	/* Returns whether a node has not been heard from since the election. May be NULL. */
 	bool (*is_absent)(void *arg, const char *node);
 	void *is_absent_arg;
+	/* See dispatcher_lease_is_unconfirmed(). May be NULL. */
+	bool (*lease_is_unconfirmed)(void *arg, const char *slot_id);
+	void *lease_is_unconfirmed_arg;
 	/*
 	 * Returns the requests since the service's canaries began, or NULL, and by how much (ns)
 	 * such counts may lag. May be NULL.

@@ -31,6 +31,8 @@ bool slot_step_reached(struct slot_step *x, int64_t at_ns);
 bool slot_step_elapsed(struct slot_step *x, int64_t since_ns, int64_t seconds);
 /* Returns whether the node was removed, or has been down for `seconds`. */
 bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds);
+/* Returns whether the slot has an unconfirmed lease, which no controller may end. */
+bool slot_lease_is_unconfirmed(const struct slot_step *x);
 /* Like slot_target_check(), and checks that the scheduler would place the task there now. */
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e);
 

@@ -39,6 +39,14 @@ bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds)
 	return !seconds || slot_step_elapsed(x, n->o.updated, seconds);
 }
 
+bool slot_lease_is_unconfirmed(const struct slot_step *x)
+{
+	const struct controller_step *step = x->step;
+
+	return x->d->standby && x->d->standby->lease.id && step->lease_is_unconfirmed &&
+	       step->lease_is_unconfirmed(step->lease_is_unconfirmed_arg, x->d->o.id);
+}
+
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e)
 {
 	const struct node *n = store_node(x->store, node);

@@ -184,8 +184,12 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 	    slot_node_is_lost(x, op->from, lapsed ? 0 : patience))
 		return err_set(e, -EHOSTDOWN, "node %.64s went down",
 			       node_id_name(x->store, op->from));
-	/* Giving up a failover helps only if the task can then run on its own node. */
+	/*
+	 * Giving up a failover helps only if the task can then run on its own node. It also ends
+	 * the lease, although the operation may have succeeded after this state was copied.
+	 */
 	if (op->to && slot_node_is_lost(x, op->to, patience) &&
+	    !(operation_revokes_lease(op) && slot_lease_is_unconfirmed(x)) &&
 	    (op->kind != OPERATION_FAILOVER || node_id_is_ready(x->store, op->from)))
 		return err_set(e, -EHOSTDOWN, "node %.64s is down", node_id_name(x->store, op->to));
 	if (op->snapshot && copying && !store_repository(x->store))

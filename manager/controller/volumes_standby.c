@@ -132,9 +132,13 @@ static void standby_node_step(struct slot_step *x, struct slot_standby *s)
 		return;
 	if (n && s->taken && !slot_source_is_intact(x->store, x->d))
 		return;
-	/* Only the holder's failure ends a lease that may bind it; see result_must_wait(). */
+	/*
+	 * A new standby would end the lease, which is safe only if that binds nobody. The holder's
+	 * error shows this, unless it was stored in an old copy of the state.
+	 */
 	if (n && n->status.state == NODE_DOWN && s->lease.id &&
-	    (s->lease.state == WRITER_LEASE_HELD || !s->lease.error))
+	    (s->lease.state == WRITER_LEASE_HELD || !s->lease.error ||
+	     slot_lease_is_unconfirmed(x)))
 		return;
 	chosen = slot_target_choose(x, TARGET_STANDBY, &why);
 	if (chosen && !unsuitable &&

@@ -33,6 +33,8 @@ struct replica_events {
 	void (*applied)(void *arg);
 	/* See controller_step.is_absent. May be NULL. */
 	bool (*is_absent)(void *arg, const char *node);
+	/* See controller_step.lease_is_unconfirmed. May be NULL. */
+	bool (*lease_is_unconfirmed)(void *arg, const char *slot_id);
 	/* See controller_step.canary_trial. May be NULL. */
 	const struct canary_trial *(*canary_trial)(void *arg, const struct service *s,
 						   int64_t *ret_delay);

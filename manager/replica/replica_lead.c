@@ -160,6 +160,8 @@ uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t term)
 				       .measures = &r->measures,
 				       .is_absent = r->events.is_absent,
 				       .is_absent_arg = r->events.arg,
+				       .lease_is_unconfirmed = r->events.lease_is_unconfirmed,
+				       .lease_is_unconfirmed_arg = r->events.arg,
 				       .canary_trial = r->events.canary_trial,
 				       .canary_trial_arg = r->events.arg,
 				       .log_line = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log

@@ -38,5 +38,11 @@ void dispatcher_leader(struct dispatcher *d, const char *other);
 void dispatcher_leader_reached(struct dispatcher *d);
 /* See liveness_is_absent(). */
 bool dispatcher_node_is_absent(struct dispatcher *d, const char *node);
+/*
+ * Returns whether this is an only manager, and the slot's lease predates its start and has not been
+ * reported by the standby since. Its state may then be an old copy that lacks a failover, so it
+ * must not end the lease by itself. See "Lost state" in agent/mover/README.md.
+ */
+bool dispatcher_lease_is_unconfirmed(const struct dispatcher *d, const char *slot_id);
 /* Handles a follower's liveness report (CONTROL_NODES_ALIVE) on the leader. */
 void dispatcher_alive(struct dispatcher *d, const struct control_request *r);

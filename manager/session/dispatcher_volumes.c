@@ -125,14 +125,16 @@ static void grant_note(struct session *s, const struct volume_result *r)
 		holder->volumes.unsent = true; /* for the next periodic check */
 }
 
-/*
- * A holder's failure ends its lease. An only manager may have been started from a copy that lacks a
- * failover, so it must first have heard from the standby.
- */
+bool dispatcher_lease_is_unconfirmed(const struct dispatcher *d, const char *slot_id)
+{
+	return d->origin.alone_from && !names_has(d->granted, slot_id);
+}
+
+/* Returns whether the result is a holder's failure, and would end an unconfirmed lease. */
 static bool result_must_wait(const struct dispatcher *d, const struct volume_result *r)
 {
-	return d->origin.alone_from && r->action == ORDER_HOLD_LEASE &&
-	       r->outcome == ORDER_FAILED && !names_has(d->granted, str_or_empty(r->slot_id));
+	return r->action == ORDER_HOLD_LEASE && r->outcome == ORDER_FAILED &&
+	       dispatcher_lease_is_unconfirmed(d, str_or_empty(r->slot_id));
 }
 
 void session_volumes_forward(struct session *s)

@@ -92,3 +92,44 @@ def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
     slot.wait("a new task continues the newer data", lambda: set(slot.writes("w2")) > set(newer))
     assert slot.writes("w1") == writes
     slot.set_availability("active", "m1")
+
+
+def test_a_copy_of_the_only_manager_from_during_a_failover_does_not_give_it_up(swarm):
+    def is_down(node):
+        return swarm.get("m1", f"/nodes/{slot.ids[node]}")["Status"]["State"] == "down"
+
+    slot = LeasedSlot(swarm, "w1", "w2")
+    slot.set_availability("pause", "m1")
+    state, copy = swarm.dir / "m1/data/swarm", swarm.base / "copy"
+    swarm.tool("crash", "w1")
+    swarm.tool("kill", "w2")
+    swarm.tool("start", "w2")  # a restarted standby delays the automatic failover by two minutes
+    slot.wait("only w1 is down", lambda: is_down("w1") and not is_down("w2"))
+    swarm.tool("pause", "w2")  # so that it cannot finish before the copy
+    shoal(swarm, "service", "failover", "--yes", "--detach", f"{slot.name}.1")
+    slot.wait_phase("installing")
+    swarm.tool("stop", "m1")
+    shutil.copytree(state, copy, symlinks=True)
+    swarm.tool("resume", "w2")
+    swarm.tool("start", "m1")
+    slot.wait_runs_on("w2")
+    writes = slot.writes("w1")
+
+    swarm.tool("partition", "w2")
+    swarm.tool("stop", "m1")
+    subprocess.run(["rsync", "-aI", "--delete", f"{copy}/", state], check=True)
+    swarm.tool("start", "m1", "w1")
+    slot.wait("only w2 is down", lambda: is_down("w2") and not is_down("w1"))
+    assert_stays("the former node does not write", lambda: slot.writes("w1") == writes, 12)
+    assert slot.state()["Operation"]["Phase"] == "installing"
+
+    swarm.tool("heal")
+    slot.wait("the standby notices", lambda: "older than" in swarm.log("w2"))
+    newer = slot.writes("w2")
+    shoal(swarm, "swarm", "recover", "--force")  # first, because no slot can be bound during an operation
+    slot.wait_phase("failed")
+    assert_stays("the slot waits to be bound", lambda: slot.writes("w1") == writes, 5)
+    shoal(swarm, "service", "bind", f"{slot.name}.1", "w2")
+    slot.wait("a new task continues the newer data", lambda: set(slot.writes("w2")) > set(newer))
+    assert slot.writes("w1") == writes
+    slot.set_availability("active", "m1")

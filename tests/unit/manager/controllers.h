@@ -51,6 +51,7 @@ struct controllers {
 	struct measures measures; /* the leader's load measurements */
 	const struct canary_trial *(*canary_trial)(void *arg, const struct service *s,
 						   int64_t *ret_delay);
+	bool (*lease_is_unconfirmed)(void *arg, const char *slot_id);
 	struct store_watch watch;
 	int64_t now;
 	struct time_gap gap;
@@ -177,6 +178,7 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 				       .new_id_arg = c,
 				       .measures = &c->measures,
 				       .canary_trial = c->canary_trial,
+				       .lease_is_unconfirmed = c->lease_is_unconfirmed,
 				       .out = &batch};
 	int64_t request;
 
