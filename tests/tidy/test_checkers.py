@@ -298,6 +298,11 @@ def test_names_that_differ_in_case(tmp_path):
     one(documents.same_names(tmp_path), "docs/PLAN.md and docs/plan.md")
 
 
+def test_a_retired_word_is_found_except_in_a_string(tmp_path):
+    write(tmp_path, "base/a.c", 'char *unanchored = "Leftovers";\nint slot_errands;\n')
+    one(words.retired_words(tmp_path), "base/a.c:2: 'errand' is not used here: write activity")
+
+
 def test_unused_bounds(tmp_path):
     write(tmp_path, "base/limits/a.h", "#define LIMIT_A (2 * LIMIT_C)\n")
     write(tmp_path, "base/limits/b.h", "#define LIMIT_B 2\n#define LIMIT_C 3\n")

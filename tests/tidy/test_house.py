@@ -26,7 +26,7 @@ CHECKERS = [
     floors.upward, floors.cycles, floors.wide_rebuild, libraft.private_state, suppressions.unexplained,
     sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
-    words.unused_limits,
+    words.unused_limits, words.retired_words,
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
     phases.phase_assignments, phases.live_booleans,
     documents.astray, documents.same_names, manual.long_manual, manual.unreachable_pages,

@@ -46,6 +46,9 @@ CREATING_ALLOWED = {
 }
 MARKS = ("TO" "DO", "FIX" "ME", "XX" "X", "HA" "CK", "WI" "P")
 UNFINISHED = re.compile(rf"\b({'|'.join(MARKS)})\b(?!\.md)")
+# Words of an earlier dialect. Released messages and API names keep them, so string literals are not searched.
+RETIRED = {"errand": "activity", "upkeep": "maintenance", "chore": "maintenance", "leftover": "cleanup or stale"}
+RETIRED_WORD = re.compile(r'"(?:\\.|[^"\\\n])*"|(?<![a-z])(' + "|".join(RETIRED) + ")", re.I)
 # Of the machine of whoever builds; package archives come from the user's own settings.
 FOREIGN = re.compile(
     r"(?<![\w/])/work/(?:main|wt|tmp|shared|\.ccache)\b|"
@@ -109,6 +112,16 @@ def unfinished(root):
 
 def foreign(root):
     return matches(root, FOREIGN, ("/work/", ".org", ".io"), "is a place of somebody's machine or network")
+
+
+def retired_words(root):
+    findings = []
+    for path in files(root, ".c", ".h", ".md"):
+        text = text_of(root / path) or ""
+        lower = text.lower()
+        findings += [f"{path}:{line_at(text, m.start())}: {m[1]!r} is not used here: write {RETIRED[m[1].lower()]}"
+                     for m in (RETIRED_WORD.finditer(text) if any(word in lower for word in RETIRED) else ()) if m[1]]
+    return findings
 
 
 def c_sleeps(root, path):
