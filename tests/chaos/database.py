@@ -79,14 +79,14 @@ class Database:
         self.lock = threading.Lock()
         self.session = self.volume = self.journal = self.loss = None
         self.acknowledged = 0
-        self.generations = itertools.count(1)
+        self.volume_numbers = itertools.count(1)
         world.repeat(self.write, ROW_PAUSE_S)
 
     def renew(self):
         """Starts again with a new volume. No server of the old one may run."""
         with self.lock:
             self.disconnect()
-            self.volume = f"data{next(self.generations)}"
+            self.volume = f"data{next(self.volume_numbers)}"
             self.journal = self.world.cluster.base / self.volume
             self.journal.mkdir()
             for name in ("writers", "log"):

@@ -258,7 +258,7 @@ class Slot:
         return self.state().get("Standby") or {}
 
     def wait_standby(self, updates=1):
-        """Returns the standby's node once it has completed that many more generations."""
+        """Returns the standby's node once it has completed that many more versions."""
         for _ in range(updates):
             taken = self.standby().get("TakenAt")
             self.wait("a new standby copy", lambda: self.standby().get("TakenAt") not in (None, taken))

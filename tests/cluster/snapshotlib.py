@@ -27,7 +27,7 @@ def volumes_on(swarm, node, kind, megabytes):
 
 @contextlib.contextmanager
 def next_snapshot(slot, standby, seconds=120):
-    """Yields the generation of a snapshot that is taken after this call. It does not change meanwhile."""
+    """Yields the version of a snapshot that is taken after this call. It does not change meanwhile."""
     def stamps():
         return [int(path.read_text()) for path in slot.volumes(standby).glob(".mover/standby-*/current/.stamp")
                 if (path.parent / slot.name).exists()]

@@ -111,8 +111,8 @@ def test_every_acknowledged_commit_is_recovered(make_cluster, archive, kind, cou
         previous = dict.fromkeys(WRITERS, 0)
         for _ in range(count):
             before = acknowledged(acks)
-            with next_snapshot(slot, "w2") as generation:
-                subprocess.run(["cp", "-a", generation, trial], check=True)
+            with next_snapshot(slot, "w2") as version:
+                subprocess.run(["cp", "-a", version, trial], check=True)
             wanted = acknowledged(trial / "witness/_data")
             report = shoal(swarm, "run", "--rm", "-v", f"{trial}/{slot.name}/_data:/data",
                            "-v", f"{trial}/postgres/_data:/var/lib/postgresql/data", IMAGE, "/check")

@@ -37,22 +37,22 @@ def variables(swarm, node, stack):
     return {s["Name"]: s["TaskTemplate"]["ContainerSpec"]["Env"][0] for s in specs if s["Name"].startswith(stack)}
 
 
-def generation(number, count=40, padding=""):
-    """Each generation adds a service, removes one, and changes the others."""
+def services_at(number, count=40, padding=""):
+    """Each number adds a service, removes one, and changes the others."""
     return {f"s{i}": service(environment=[f"V={number}{padding}"]) for i in range(number, number + count)}
 
 
 def test_a_leader_that_dies_leaves_the_old_stack_or_the_new_one(swarm):
     def expected(number):
-        return {f"kill_{name}": f"V={number}" for name in generation(number)}
+        return {f"kill_{name}": f"V={number}" for name in services_at(number)}
 
     began = time.monotonic()
-    put(swarm, "m1", "kill", generation(1))
+    put(swarm, "m1", "kill", services_at(1))
     duration, version = time.monotonic() - began, 1
     for share in (0.3, 0.6, 0.8, 1, 1.5):
         leader, via = swarm.leader(), follower(swarm)
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            request = pool.submit(put, swarm, via, "kill", generation(version + 1))
+            request = pool.submit(put, swarm, via, "kill", services_at(version + 1))
             concurrent.futures.wait([request], duration * share)
             swarm.kill_now(leader)
         assert request.exception() is None or request.exception().status >= 500
@@ -71,7 +71,7 @@ def test_a_leader_that_dies_leaves_the_old_stack_or_the_new_one(swarm):
 def test_a_stack_that_exceeds_a_raft_entry_is_forwarded_and_replayed(swarm):
     via = follower(swarm)
     for number in (1, 2):
-        put(swarm, via, "large", generation(number, 200, "x" * 2000))
+        put(swarm, via, "large", services_at(number, 200, "x" * 2000))
     swarm.kill_now(via)
     swarm.wait_ended(via)
     swarm.tool("start", via)
@@ -82,7 +82,7 @@ def test_a_stack_that_exceeds_a_raft_entry_is_forwarded_and_replayed(swarm):
 
 def test_concurrent_deployments_are_applied_one_after_another(swarm):
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        results = list(pool.map(lambda i: put(swarm, swarm.managers[i % 3], "race", generation(i, 9)), range(6)))
+        results = list(pool.map(lambda i: put(swarm, swarm.managers[i % 3], "race", services_at(i, 9)), range(6)))
     assert sorted(r["Version"] for r in results) == [1, 2, 3, 4, 5, 6]
     assert len(set(variables(swarm, "m1", "race").values())) == 1
 
@@ -150,7 +150,7 @@ def test_a_scoped_token_changes_only_its_own_stack_through_a_follower(swarm):
 
 def test_a_restored_backup_has_the_versions(swarm, make_cluster, tmp_path):
     for number in (1, 2):
-        put(swarm, "m1", "saved", generation(number, 2))
+        put(swarm, "m1", "saved", services_at(number, 2))
     before = swarm.get("m1", "/stacks/saved")
     files = ("--key-file", tmp_path / "key", tmp_path / "backup")
     shoal(swarm, "m1", "swarm", "backup", *files)

@@ -33,7 +33,7 @@ def taken(slot):
 
 
 def wait_copied(slot):
-    """Waits for a generation that was taken after this call."""
+    """Waits for a version that was taken after this call."""
     now = datetime.datetime.now().timestamp()
     slot.wait("a newer copy", lambda: taken(slot) > now + 0.5)
 
@@ -42,7 +42,7 @@ def fail_over(slot, *flags):
     return shoal(slot.swarm, "service", "failover", "--yes", *flags, f"{slot.name}.1")
 
 
-def test_both_generations_get_a_change_that_keeps_the_size_and_the_mtime(swarm):
+def test_both_versions_get_a_change_that_keeps_the_size_and_the_mtime(swarm):
     slot = replicated(swarm, script=IDLE)
     top = slot.data("w1")
     for name in "file", "linked":
@@ -164,7 +164,7 @@ def test_a_move_to_the_standby_sends_only_the_differences(swarm):
         slot = replicated(swarm)
         slot.write_large("w1")
         wait_copied(slot)
-        wait_copied(slot)  # the second generation
+        wait_copied(slot)  # the second version
         slot.wait_standby()
         before = received()
         slot.move("w2")

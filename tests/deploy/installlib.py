@@ -140,7 +140,7 @@ class Host:
     def container(self):
         return self.sh("shoal inspect --format '{{.State.Status}} {{.State.Pid}}' kept")
 
-    def leftovers(self):
+    def stale_files(self):
         """Returns the processes, interfaces, nftables tables and runtime files that have Shoal's name."""
         found = self.sh("cat /proc/[0-9]*/comm 2>/dev/null || true; ip link; nft list tables; ls -d /run/*")
         return [line for line in found.splitlines() if "shoal" in line and not line.endswith(".lock")]

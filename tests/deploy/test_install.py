@@ -89,7 +89,7 @@ def test_install_upgrade_and_uninstall(host, tree, newer):
 
     host.sh("/opt/shoal/current/install.sh --uninstall")
     assert host.files() == ONLY_SETTINGS
-    assert host.leftovers() == []
+    assert host.stale_files() == []
     host.sh(f"{install(tree)} --uninstall; {install(newer)}")
     wait_for("the container's second start", lambda: host.sh(f"wc -l <{STARTS}") == "2")
 
@@ -315,5 +315,5 @@ def test_a_package_upgrades_refuses_a_downgrade_and_is_removed(host, tree, newer
     assert host.daemon()[0] == "0", "an upgrade has started a daemon that the operator had stopped"
     host.sh(f"{remove}; test -s {STARTS}")
     assert [file for file in host.files() if ".wants/" not in file] == ONLY_SETTINGS
-    assert host.leftovers() == []
+    assert host.stale_files() == []
     host.sh(f"{packages[kind]}; shoal inspect kept")

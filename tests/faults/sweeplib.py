@@ -76,7 +76,7 @@ class Sweep:
         assert not error
         self.check_result()
         self.scenario.undo()
-        self.check_leftovers()
+        self.check_leaks()
         return Counter(calls)
 
     def run_traced(self, fault):
@@ -121,9 +121,9 @@ class Sweep:
             self.check_result()
         scenario.undo()
         if fault.error and fault.matches(MAY_LEAVE_FILES) and until("an inventory", self.inventory) - self.baseline:
-            self.check_leftovers(except_for=("file",))
+            self.check_leaks(except_for=("file",))
             box.restart()
-        self.check_leftovers()
+        self.check_leaks()
         if error and not died:
             self.check_error(fault, error)
         return "not reached" if not injected else "died" if died else "reported" if error else "tolerated"
@@ -158,7 +158,7 @@ class Sweep:
         self.box.wait_idle()
         self.wait_result(self.result)
 
-    def check_leftovers(self, except_for=()):
+    def check_leaks(self, except_for=()):
         def is_clean():
             if left := [name for name in self.inventory() - self.baseline if not name.startswith(except_for)]:
                 raise NotYet(", ".join(left))

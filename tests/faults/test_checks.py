@@ -55,7 +55,7 @@ def test_weaker_confinement_is_detected(sweep, monkeypatch):
         assert f"{key} is " in str(raised.value)
 
 
-def test_each_kind_of_leftover_is_detected(sweep, monkeypatch):
+def test_each_kind_of_leak_is_detected(sweep, monkeypatch):
     fault = first(sweep.list_faults(), "shoal-shim:pivot_root", errno.ENOMEM)
     box = sweep.box
     subprocess.run([*box.enter, "sh", "-ec", "mkdir /run/data/left; mount -t tmpfs left /run/data/left; "

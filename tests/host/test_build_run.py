@@ -78,7 +78,7 @@ def step_cgroups(daemon):
     return cgrouplib.find(f"{daemon.cgroup}/*")
 
 
-def leftovers(daemon):
+def leaks(daemon):
     links = subprocess.run(["nsenter", f"--net=/proc/{daemon.host.pid}/ns/net", "ip", "-o", "link", "show", "type",
                             "veth"], capture_output=True, text=True, check=True).stdout.splitlines()
     mounts = [line for line in Path("/proc/mounts").read_text().splitlines() if f"{daemon.root}/exec/build" in line]
@@ -87,7 +87,7 @@ def leftovers(daemon):
 
 
 def assert_clean(daemon):
-    wait_for("nothing is left of the step", lambda: not leftovers(daemon), show=lambda: leftovers(daemon))
+    wait_for("nothing is left of the step", lambda: not leaks(daemon), show=lambda: leaks(daemon))
 
 
 # ---- The container ----
