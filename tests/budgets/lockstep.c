@@ -2,18 +2,22 @@
  * A library that makes an unmodified shoald do the same work in every run, and counts that work.
  *
  * hostlib.py preloads it. The clock stands still, random numbers repeat, and the event loop waits
- * for each job of the thread pool and for its children to sleep. When the loop is idle, it reads
- * commands from the FIFO $LOCKSTEP_FIFO.
+ * for each job of the thread pool. When the loop is idle, it reads commands from the FIFO
+ * $LOCKSTEP_COMMANDS.
+ *
+ * Threads take turns. Before a thread looks at its input, it requests a turn through the FIFO
+ * $LOCKSTEP_TURNS, and hostlib.py grants that when all other threads of all hosts are blocked. So
+ * input always arrives in the same pieces and in the same order, whatever the scheduler does.
  *
  * Valgrind does not know the newer system calls, and turns vfork() into fork(). Those calls run on
  * the real CPU, so the daemon gets the kernel's own answers, also when it checks the kernel.
  */
 #include <asm/prctl.h>
-#include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
+#include <linux/netlink.h>
 #include <malloc.h>
 #include <poll.h>
 #include <pthread.h>
@@ -42,11 +46,8 @@
 #define MONOTONIC_START_S 1000000000LL
 #define SYSCALL_ARGUMENTS 6
 
-/* Any positive number is a command too, and advances the clock by that many milliseconds. */
-enum {
-	COMMAND_DUMP = 0,   /* writes a profile, whose description has this library's counters */
-	COMMAND_PAUSE = -1, /* makes the loop ignore its events, or ends that */
-};
+/* Writes a profile with this library's counters. Any other command advances the clock, in ms. */
+#define COMMAND_DUMP 0
 
 /* Evaluates to the definition of a function that this library hides. */
 #define NEXT(name)                                                                  \
@@ -61,7 +62,7 @@ static struct counts {
 	long syscalls; /* the correction of callgrind's count */
 } counts;
 
-static int commands = -1;
+static int commands = -1, turns = -1;
 static int64_t wall_ns, elapsed_ns;
 static uint64_t seed, random_state;
 static long (*libc_syscall)(long, ...);
@@ -72,13 +73,15 @@ int clone_plain(int (*run)(void *), void *stack, int flags, void *arg, ...) __as
 /* Valgrind's launcher gets the library too, and must pass it on. The daemon's children do not. */
 __attribute__((constructor)) static void lockstep_open(int argc, char **argv)
 {
-	const char *fifo = getenv("LOCKSTEP_FIFO"), *wall_s = getenv("LOCKSTEP_TIME");
+	const char *fifo = getenv("LOCKSTEP_COMMANDS"), *wall_s = getenv("LOCKSTEP_TIME");
+	const char *turns_fifo = getenv("LOCKSTEP_TURNS");
 
 	libc_syscall = NEXT(syscall);
 	libc_clone = dlsym(RTLD_NEXT, "__clone");
-	if (!fifo || !wall_s || strcmp(basename(argv[0]), "shoald") != 0)
+	if (!fifo || !turns_fifo || !wall_s || strcmp(basename(argv[0]), "shoald") != 0)
 		return;
 	commands = open(fifo, O_RDWR | O_CLOEXEC);
+	turns = open(turns_fifo, O_RDWR | O_CLOEXEC);
 	wall_ns = strtoll(wall_s, NULL, 10) * NS_PER_SEC;
 	for (const char *c = fifo; *c; c++) /* Each daemon has its own FIFO, and so its own IDs. */
 		seed = seed * 31 + (unsigned char)*c;
@@ -301,118 +304,85 @@ static long uncounted(long result)
 	return result;
 }
 
-static bool process_runs(int proc, const char *pid)
+/* Waits until hostlib.py grants a turn, which it does by writing to the pipe in the request. */
+static void turn_await(void)
 {
-	char text[64] = "";
-	const char *name_end;
-	int fd;
+	int saved, ends[2], request[2];
+	char granted;
 
-	(void)snprintf(text, sizeof text, "%.16s/stat", pid);
-	fd = openat(proc, text, O_RDONLY | O_CLOEXEC);
-	name_end = read(fd, text, sizeof text - 1) > 0 ? strrchr(text, ')') : NULL;
-	(void)close(fd);
-	return name_end && (name_end[2] == 'R' || name_end[2] == 'D');
-}
-
-/* Looks at the other processes of the PID namespace, without allocating memory. */
-static bool others_run(void)
-{
-	_Alignas(struct dirent64) char entries[8192];
-	int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	ssize_t n = getdents64(proc, entries, sizeof entries);
-	bool found = false;
-
-	for (ssize_t at = 0; at < n && !found;) {
-		const struct dirent64 *entry = (const struct dirent64 *)(entries + at);
-		long pid = strtol(entry->d_name, NULL, 10);
-
-		found = pid > 0 && pid != getpid() && process_runs(proc, entry->d_name);
-		at += entry->d_reclen;
-	}
-	(void)close(proc);
-	return found;
-}
-
-/* A process may wake one that has already been looked at, so they must sleep twice in a row. */
-static long wait_for_others_natively(long unused, const long *none)
-{
-	for (int quiet = 0; quiet < 2;) {
-		quiet = others_run() ? 0 : quiet + 1;
-		if (!quiet)
-			(void)usleep(1000);
-	}
-	return 0;
-}
-
-/* Waits until the daemon's children sleep, so that it gets their messages in the same pieces. */
-static void wait_for_others(void)
-{
-	int saved = errno;
-
-	if (commands >= 0)
-		(void)uncounted(native_run(&(struct native){.run = wait_for_others_natively}));
+	if (turns < 0)
+		return;
+	CALLGRIND_TOGGLE_COLLECT;
+	saved = errno;
+	if (uncounted(pipe2(ends, O_CLOEXEC)) < 0)
+		abort();
+	request[0] = (int)uncounted(gettid());
+	request[1] = ends[1];
+	if (uncounted(write(turns, request, sizeof request)) != sizeof request)
+		abort();
+	while (uncounted(read(ends[0], &granted, 1)) < 0)
+		;
+	(void)uncounted(close(ends[0]));
+	(void)uncounted(close(ends[1]));
 	errno = saved;
+	CALLGRIND_TOGGLE_COLLECT;
 }
 
 int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 {
 	if (uncounted(NEXT(poll)(fds, n, timeout_ms)) < 0)
 		return -1;
-	wait_for_others();
+	turn_await();
 	return (int)uncounted(NEXT(poll)(fds, n, 0));
 }
 
-/* A shim may respond before the daemon first looks. */
+/* Takes a turn, because a shim may or may not have responded when the daemon first reads. */
 ssize_t recvmsg(int fd, struct msghdr *message, int flags)
 {
-	wait_for_others();
+	turn_await();
 	return NEXT(recvmsg)(fd, message, flags);
 }
 
-/*
- * These flags read notifications about links, which make the daemon check its networks. The kernel
- * merges and delays them in real time, so they are dropped.
- */
-ssize_t recv(int fd, void *p, size_t n, int flags)
+/* Lets the new thread run until it exits or blocks. */
+int pthread_create(pthread_t *thread, const pthread_attr_t *attr, void *(*run)(void *), void *arg)
 {
-	ssize_t got;
+	int rc = NEXT(pthread_create)(thread, attr, run, arg);
 
-	if (flags != (MSG_DONTWAIT | MSG_TRUNC))
-		return NEXT(recv)(fd, p, n, flags);
-	do
-		got = uncounted(NEXT(recv)(fd, p, n, flags));
-	while (got > 0);
-	return got;
-}
-
-/* The loop would spin if it woke while the sender is still inside uv_async_send(). */
-static pthread_mutex_t sending = PTHREAD_MUTEX_INITIALIZER;
-
-int uv_async_send(uv_async_t *async)
-{
-	int rc;
-
-	pthread_mutex_lock(&sending);
-	rc = NEXT(uv_async_send)(async);
-	pthread_mutex_unlock(&sending);
+	turn_await();
 	return rc;
 }
 
-/* Returns false if the loop must check its timers. */
+/*
+ * Drops the subscription to notifications about links and routes, which make the daemon check its
+ * networks. The kernel merges and delays them in real time.
+ */
+int bind(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
+{
+	const struct sockaddr_nl no_groups = {.nl_family = AF_NETLINK};
+	socklen_t protocol_size = sizeof(int);
+	int protocol = -1;
+
+	if (address.__sockaddr__->sa_family == AF_NETLINK)
+		(void)uncounted(getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &protocol_size));
+	if (protocol == NETLINK_ROUTE)
+		address.__sockaddr__ = (const struct sockaddr *)&no_groups;
+	return NEXT(bind)(fd, address, size);
+}
+
+/* Executes commands until the loop has an event. Returns false if it must check its timers. */
 static bool events_await(int epoll)
 {
 	struct pollfd fds[] = {{epoll, POLLIN, 0}, {commands, POLLIN, 0}};
-	int64_t ms = 0;
+	int64_t ms = COMMAND_DUMP;
 
-	while (ms <= 0 && poll(fds, ARRAY_LEN(fds), -1) > 0 && !fds[0].revents) {
+	while (ms == COMMAND_DUMP && poll(fds, ARRAY_LEN(fds), -1) >= 0 && !fds[0].revents) {
+		if (!fds[1].revents)
+			continue;
 		if (uncounted(read(commands, &ms, sizeof ms)) != sizeof ms)
 			abort();
 		if (ms == COMMAND_DUMP)
 			counts_dump();
-		else if (ms == COMMAND_PAUSE)
-			fds[0].fd = fds[0].fd < 0 ? epoll : -1;
-		else
-			elapsed_ns += ms * NS_PER_MS;
+		elapsed_ns += ms * NS_PER_MS;
 		random_state = ++seed; /* A stray draw must not change all later IDs. */
 	}
 	return fds[0].revents;
@@ -421,20 +391,16 @@ static bool events_await(int epoll)
 int epoll_wait(int epoll, struct epoll_event *events, int max, int timeout_ms)
 {
 	static pthread_t loop_thread;
-	int n;
 
 	if (!loop_thread && timeout_ms && gettid() == getpid())
 		loop_thread = pthread_self();
-	if (timeout_ms && pthread_self() == loop_thread && !events_await(epoll)) {
+	if (!timeout_ms || pthread_self() != loop_thread) {
+		turn_await();
+	} else if (!events_await(epoll)) {
 		errno = EINTR;
 		return -1;
 	}
-	wait_for_others();
-	n = (int)uncounted(NEXT(epoll_wait)(epoll, events, max, timeout_ms));
-	while (pthread_mutex_trylock(&sending) != 0)
-		(void)uncounted(sched_yield());
-	pthread_mutex_unlock(&sending);
-	return n;
+	return (int)uncounted(NEXT(epoll_wait)(epoll, events, max, timeout_ms));
 }
 
 /* ---- The thread pool: one thread, which runs only while the loop waits for it ---- */

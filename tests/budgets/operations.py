@@ -71,10 +71,11 @@ class Run:
         for number in range(CONTAINERS):
             manager.call("POST", f"/containers/create?name=old{number}", CONTAINER)
         manager.call("POST", "/containers/old0/start")
+        manager.keep_closed_flows()
         # A deployment's status grows when it is five seconds old. So nothing whose duration depends on the host may
         # advance the clock from here until the lists: neither a container's start nor the daemon's exit.
         for number in range(STOCK):
-            manager.post("/services/create", service(f"stock{number:02}", 0))
+            manager.call("POST", "/services/create", service(f"stock{number:02}", 0))
         manager.call("POST", "/services/create", service("pending", PENDING, constraint="node.labels.absent==1"))
         self.swarm.until("the tasks are pending", lambda: len(self.tasks("pending")) == PENDING)
         stopped_ms = self.swarm.time_ms
@@ -112,10 +113,14 @@ class Run:
             self.swarm.wait_idle()
             self.expect("as the exit code", manager.json("GET", f"/exec/{made['Id']}/json")["ExitCode"], 0)
 
+        def remove(name):
+            with manager.network_namespaces_held():
+                manager.call("DELETE", f"/containers/{name}?force=1")
+
         steps = {"container-create": create,
                  "container-start": lambda name: manager.call("POST", f"/containers/{name}/start"),
                  "container-exec": execute,
-                 "container-remove": lambda name: manager.call("DELETE", f"/containers/{name}?force=1")}
+                 "container-remove": remove}
         for step in steps.values():  # The first container also initializes the engine.
             step("first")
         for name, step in steps.items():
@@ -132,8 +137,9 @@ class Run:
         self.swarm.until("the tasks run", lambda: len(self.tasks("running")) == CONTAINERS)
 
         def fail(container):
-            worker.call("POST", f"/containers/{container['Id']}/kill")
-            self.swarm.advance(STEP_MS_MAX, [worker])
+            with worker.network_namespaces_held():
+                worker.call("POST", f"/containers/{container['Id']}/kill")
+                self.swarm.advance(STEP_MS_MAX, [worker])
 
         self.count("task-report", fail, worker.json("GET", "/containers/json"))
         self.expect("failed tasks", len(self.tasks("failed")), CONTAINERS)
