@@ -1,12 +1,16 @@
-# The library that hostlib.py preloads into shoald. Valgrind cannot run instrumented programs.
+# The library that hostlib.py preloads into shoald, and a copy with a regression for tests/deploy/test_budgets.py.
+# Valgrind cannot run instrumented programs.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 OR SHOAL_SANITIZE OR SHOAL_RACES OR SHOAL_FUZZ OR SHOAL_COVERAGE)
 	return()
 endif()
 add_library(lockstep MODULE lockstep.c)
-target_include_directories(lockstep PRIVATE ${PROJECT_SOURCE_DIR})
-target_compile_options(lockstep PRIVATE -U_FORTIFY_SOURCE) # Fortified headers define poll() inline.
-target_link_libraries(lockstep PRIVATE jansson uv)
-add_dependencies(test-programs lockstep)
+add_library(planted MODULE lockstep.c planted.c)
+foreach(library lockstep planted)
+	target_include_directories(${library} PRIVATE ${PROJECT_SOURCE_DIR})
+	target_compile_options(${library} PRIVATE -U_FORTIFY_SOURCE) # Fortified headers define poll() inline.
+	target_link_libraries(${library} PRIVATE jansson uv)
+	add_dependencies(test-programs ${library})
+endforeach()
 
 # The name of the file that has this build's budgets.
 string(REGEX MATCH "^[0-9]+" major ${CMAKE_C_COMPILER_VERSION})
