@@ -21,6 +21,7 @@
 #include "base/limits/token.h"
 #include "base/mem.h"
 #include "base/table/json_cost.h"
+#include "model/wire/error_code.h"
 
 struct call {
 	struct api_req r;
@@ -164,6 +165,13 @@ static void call_refuse(struct call *c, int status, const char *message, const c
 	http_reply_error(c->r.http, status, message);
 }
 
+static void call_refuse_credentials(struct call *c, const char *reason)
+{
+	api_error_code(&c->r, ERROR_CODE_UNAUTHENTICATED);
+	call_refuse(c, 401, "authentication required: send a valid API token or client certificate",
+		    reason);
+}
+
 /* Responds to an error of the authenticator. */
 static void call_reject(struct call *c, int rc, const struct err *e)
 {
@@ -181,9 +189,7 @@ static void call_reject(struct call *c, int rc, const struct err *e)
 	else if (rc == -EUSERS)
 		call_refuse(c, 429, "too many requests: try again in a few seconds", err_text(e));
 	else if (rc == -EKEYREJECTED)
-		call_refuse(c, 401,
-			    "authentication required: send a valid API token or client certificate",
-			    err_text(e));
+		call_refuse_credentials(c, err_text(e));
 	else if (rc == -EXDEV)
 		call_refuse(c, 403, "requests from other sites are not allowed", err_text(e));
 	else if (rc == -EMFILE)
@@ -347,6 +353,13 @@ static int role_check(const struct api_req *r, struct err *e)
 									    : role_advice(r));
 }
 
+/* Responds as Docker does to a path that no route has. */
+static void call_refuse_path(struct api_req *r)
+{
+	api_error_code(r, ERROR_CODE_NO_ROUTE);
+	api_reply_status(r, 404, "page not found");
+}
+
 /* Serves a request whose caller is known. */
 static void call_dispatch(struct call *c)
 {
@@ -361,7 +374,7 @@ static void call_dispatch(struct call *c)
 	else if (!r->name && strcmp(http_req_method(r->http), "OPTIONS") == 0)
 		api_reply_empty(r, 200); /* as in Docker; it allows no other origin */
 	else if (!r->name)
-		api_reply_status(r, 404, "page not found");
+		call_refuse_path(r);
 	else if (r->route->body == API_BODY_JSON || r->route->body == API_BODY_ANY ||
 		 extension_wants_body(r))
 		http_req_read_body(

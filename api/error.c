@@ -13,6 +13,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/table/table.h"
+#include "model/wire/error_code.h"
 
 static const struct {
 	int code;
@@ -33,7 +34,7 @@ static const struct {
 	{EBUSY, 409},
 	{ESRCH, 409}, /* not running */
 	{ENOEXEC, 400},
-	/* "update out of sequence". Clients match the message, not the status. */
+	/* "update out of sequence". Docker's clients match the message, not the status. */
 	{ESTALE, 409},
 	{ENOTEMPTY, 409},
 	{EOVERFLOW, 410}, /* no longer in the history */
@@ -84,12 +85,24 @@ void api_reply_status(struct api_req *r, int status, const char *message)
 	http_reply_error(r->http, status, text);
 }
 
+void api_error_code(struct api_req *r, const char *code)
+{
+	http_reply_header(r->http, ERROR_CODE_HEADER, code);
+}
+
+static void reply_errno(struct api_req *r, int code, const char *message)
+{
+	if (code == -ESTALE)
+		api_error_code(r, ERROR_CODE_OUTDATED);
+	api_reply_status(r, api_error_status(code), message);
+}
+
 void api_reply_error(struct api_req *r, const struct err *e)
 {
 	if (e->code == -EKEYREVOKED) /* the leader knows better than this manager did */
 		call_unauthorized(r, e);
 	else
-		api_reply_status(r, api_error_status(e->code), err_text(e));
+		reply_errno(r, e->code, err_text(e));
 }
 
 void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
@@ -100,7 +113,7 @@ void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	api_reply_status(r, api_error_status(code), text);
+	reply_errno(r, code, text);
 }
 
 void api_reply_json(struct api_req *r, int status, struct buf *json)

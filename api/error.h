@@ -22,6 +22,8 @@ void api_reply_fail(struct api_req *r, int code, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Like api_reply_error(), for a status that no errno stands for, such as 401. */
 void api_reply_status(struct api_req *r, int status, const char *message);
+/* Adds a code of model/wire/error_code.h to the error response that follows. */
+void api_error_code(struct api_req *r, const char *code);
 /* Responds with JSON text and a trailing newline. Takes ownership of `json`. */
 void api_reply_json(struct api_req *r, int status, struct buf *json);
 /* Responds with an object as JSON, using its field table. */

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "cli/endpoint.h"
 #include "cli/login_dir.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
 
@@ -153,11 +154,11 @@ static int status_check(const struct http_answer *a, bool signed_in, struct err 
 	    !strchr("<{\r\n", *body))
 		r.message = xstrndup(body, strcspn(body, "\r\n"));
 	if (r.message)
-		(void)err_set(e, code, "Error response from daemon: %s%s", r.message,
+		(void)err_set(e, code, REFUSAL_PREFIX "%s%s", r.message,
 			      error_advice(a, signed_in));
 	else
-		(void)err_set(e, code, "Error response from daemon: status %d without a message%s",
-			      a->status, error_advice(a, signed_in));
+		(void)err_set(e, code, REFUSAL_PREFIX "status %d without a message%s", a->status,
+			      error_advice(a, signed_in));
 	table_done(&error_body_table, &r);
 	return code;
 }
@@ -187,6 +188,7 @@ int call_perform(struct cli *c, const struct http_call *call, struct http_answer
 
 	if (rc == 0)
 		rc = http_client_call(http, call, answer, e);
+	refusal_note(c, rc < 0 ? NULL : answer);
 	if (rc < 0)
 		return rc;
 	rc = status_check(answer,

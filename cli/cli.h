@@ -23,6 +23,9 @@ struct cli {
 	long timeout_ms; /* for each request of call_send(); 0 for none */
 	FILE *out;
 	FILE *err;
+	/* Of the latest request that failed; see cli/refusal.h. */
+	int failed_status;    /* 0 if there was no response */
+	char failed_code[32]; /* "" if the daemon sent none */
 };
 
 /* Prints the error with control characters escaped. Returns the exit status 1. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/call.h"
+#include "cli/refusal.h"
 
 static const struct field list_slot_view_fields[] = {
 	FIELD_LIST(struct list_slot_view, 0, list, "list", 0, slot_view)};
@@ -21,7 +22,7 @@ int slots_get(struct cli *c, const char *service, struct list_slot_view *ret, st
 	if (service)
 		path_query(&path, "service", service);
 	rc = call_get(c, buf_text(&path), &list_slot_view_table, ret, e);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		return err_set(e, -ENOSYS,
 			       "this daemon's version cannot move or back up volumes: upgrade all "
 			       "managers first");

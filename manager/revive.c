@@ -273,6 +273,7 @@ static void tasks_lose(const struct store *s, const struct revive_self *self, st
 		t->evicted = false;
 		t->status.state = TASK_ORPHANED;
 		t->status.timestamp = self->now_ns;
+		t->status.wait = TASK_WAIT_NONE;
 		str_set(&t->status.message, "its node is not part of the restored swarm");
 		changes_update(out, &old->o, &t->o, self->now_ns);
 	}

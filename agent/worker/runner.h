@@ -13,17 +13,12 @@
 
 struct vault;
 
-/* The `error` of a container that the kernel killed for lack of memory. */
-#define RUNNER_OUT_OF_MEMORY "out of memory"
-#define RUNNER_HOST_RESTARTED "its host was restarted"
-#define RUNNER_HOST_CRASHED RUNNER_HOST_RESTARTED " after a crash or a power cut"
-
 /* The state of a task's container. Its pointers are valid only during the callback. */
 struct runner_state {
 	bool exists;
 	bool running;
 	bool started;            /* it has run at some point */
-	const char *starting;    /* if it is running but not ready, one of TASK_AWAITS_* */
+	enum task_wait starting; /* what it waits for, if it is running but not ready */
 	const char *unreachable; /* with `starting`: why the HTTP proxy cannot reach it, or NULL */
 	bool unhealthy, paused;
 	bool unready;   /* it has a readiness probe that is not passing */
@@ -32,6 +27,7 @@ struct runner_state {
 	int64_t pid;
 	int exit_code;             /* valid after an exit */
 	const char *error;         /* the reason for the exit, if more than the code is known */
+	enum exit_cause cause;     /* classifies `error` */
 	const char *reason;        /* the reason code of a failed operation, or NULL */
 	const char *health_output; /* of a failing probe, or its last failed check; or NULL */
 	const char *unreleased;    /* says which volume was not released in time; or NULL */

@@ -109,19 +109,35 @@ static const char *probe_failure_of(const struct container *c, const char *other
 	return c->readiness && c->readiness->failure ? c->readiness->failure : otherwise;
 }
 
-static const char *awaited_of(const struct container *c)
+static enum task_wait awaited_of(const struct container *c)
 {
 	if (c->health && c->health->status == HEALTH_STARTING)
-		return TASK_AWAITS_HEALTH;
+		return TASK_WAIT_HEALTH;
 	if (is_unready(c))
-		return TASK_AWAITS_READINESS;
-	return c->awaits_listener ? TASK_AWAITS_LISTENER : NULL;
+		return TASK_WAIT_READINESS;
+	return c->awaits_listener ? TASK_WAIT_LISTENER : TASK_WAIT_NONE;
 }
 
-/* A container that a shutdown has stopped has no error. */
-static const char *interruption_of(const struct container *c)
+static enum exit_cause cause_of(const struct container *c)
 {
-	return str_is_set(c->error) ? RUNNER_HOST_CRASHED : RUNNER_HOST_RESTARTED;
+	/* A container that a shutdown has stopped has no error. */
+	if (c->interrupted && c->status != CONTAINER_RUNNING)
+		return str_is_set(c->error) ? EXIT_CAUSE_HOST_CRASH : EXIT_CAUSE_HOST_SHUTDOWN;
+	return c->oom_killed && !str_is_set(c->error) ? EXIT_CAUSE_OUT_OF_MEMORY : EXIT_CAUSE_OTHER;
+}
+
+static const char *error_of(const struct container *c)
+{
+	switch (cause_of(c)) {
+	case EXIT_CAUSE_HOST_SHUTDOWN:
+		return "its host was restarted";
+	case EXIT_CAUSE_HOST_CRASH:
+		return "its host was restarted after a crash or a power cut";
+	case EXIT_CAUSE_OUT_OF_MEMORY:
+		return "out of memory";
+	default:
+		return str_is_set(c->error) ? c->error : NULL;
+	}
 }
 
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
@@ -136,7 +152,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 	return (struct runner_state){
 		.exists = true,
 		.running = running,
-		.starting = running ? awaited_of(c) : NULL,
+		.starting = running ? awaited_of(c) : TASK_WAIT_NONE,
 		.unreachable = lasting && (c->awaits_listener || !awaited_of(c)) ? obstacle : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.paused = running && c->paused,
@@ -146,10 +162,8 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.container = c->id,
 		.pid = c->pid,
 		.exit_code = c->exit_code,
-		.error = c->interrupted && !running ? interruption_of(c)
-			 : str_is_set(c->error)     ? c->error
-			 : c->oom_killed            ? RUNNER_OUT_OF_MEMORY
-						    : NULL,
+		.error = error_of(c),
+		.cause = cause_of(c),
 		.health_output = running ? probe_failure_of(c, lasting ? NULL : obstacle)
 					 : health_failure_output(c->health),
 		.unreleased = c->unreleased,

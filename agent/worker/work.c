@@ -17,8 +17,8 @@
 #include "base/text/utf8.h"
 #include "model/problem/reason.h"
 #include "model/service/mount.h"
+#include "model/swarm/status_codes.h"
 
-#define UNHEALTHY "unhealthy container"
 #define RETRY_MS 1000      /* delay before a transient failure is retried */
 #define WRITER_POLL_MS 100 /* between two checks whether another writer has exited */
 
@@ -32,8 +32,8 @@ static const struct runner *runner_of(const struct work *work)
 	return &work->worker->config.runner;
 }
 
-static void status_report(struct work *work, enum task_state state, const char *message,
-			  const char *reason, const char *err)
+static void status_store(struct work *work, enum task_state state, enum task_wait wait,
+			 const char *message, const char *reason, const char *err)
 {
 	struct task_status *s = status_of(work);
 	auto_free char *joined = NULL;
@@ -46,6 +46,7 @@ static void status_report(struct work *work, enum task_state state, const char *
 	if (task_state_final(state))
 		(void)work_history_commit(work);
 	s->state = state;
+	s->wait = wait;
 	s->unhealthy = state == TASK_RUNNING && (work->unhealthy || work->releasing);
 	s->paused = state == TASK_RUNNING && work->paused;
 	s->unready = state == TASK_RUNNING && s->unready;
@@ -60,6 +61,20 @@ static void status_report(struct work *work, enum task_state state, const char *
 	work_save(work);
 	if (!work->worker->closing && !work->record.gone)
 		work->worker->config.report(work->worker->config.arg, work->id, s);
+}
+
+static void status_report(struct work *work, enum task_state state, const char *message,
+			  const char *reason, const char *err)
+{
+	status_store(work, state, TASK_WAIT_NONE, message, reason, err);
+}
+
+/* Reports what the task waits for. `unreachable` says why the proxy cannot reach it, or is NULL. */
+static void wait_report(struct work *work, enum task_state state, enum task_wait wait,
+			const char *unreachable)
+{
+	status_store(work, state, wait, task_wait_message(wait),
+		     unreachable ? REASON_UNREACHABLE : NULL, unreachable);
 }
 
 void work_status(struct work *work, enum task_state state, const char *message, const char *err)
@@ -142,39 +157,59 @@ static bool health_output_note(struct work *work, const char *output)
 	return true;
 }
 
-static const char *exit_reason_code(const char *error)
+static const char *exit_reason_code(enum exit_cause cause)
 {
-	if (strcmp(str_or_empty(error), UNHEALTHY) == 0)
+	switch (cause) {
+	case EXIT_CAUSE_UNHEALTHY:
 		return REASON_UNHEALTHY;
-	if (str_has_prefix(str_or_empty(error), RUNNER_HOST_RESTARTED))
+	case EXIT_CAUSE_OUT_OF_MEMORY:
+		return REASON_OUT_OF_MEMORY;
+	case EXIT_CAUSE_HOST_SHUTDOWN:
+	case EXIT_CAUSE_HOST_CRASH:
 		return REASON_HOST_RESTART;
-	return strcmp(str_or_empty(error), RUNNER_OUT_OF_MEMORY) == 0 ? REASON_OUT_OF_MEMORY
-								      : REASON_EXITED;
+	default:
+		return REASON_EXITED;
+	}
+}
+
+/* Returns the exit of the task's current container, with borrowed strings. */
+static struct task_exit exit_of(const struct work *work, const struct runner_state *state)
+{
+	struct task_exit x = work_exit_of(state);
+
+	if (work->unhealthy) {
+		x.err = (char *)"unhealthy container";
+		x.cause = EXIT_CAUSE_UNHEALTHY;
+	}
+	return x;
 }
 
 /* Reports an exit that the worker did not cause by shutting the task down. */
-static void finish_report(struct work *work, int64_t exit_code, const char *reason)
+static void finish_report(struct work *work, const struct task_exit *x)
 {
-	auto_free char *err = exit_code || reason ? work_exit_text(exit_code, reason) : NULL;
+	auto_free char *err = x->exit_code || x->err ? work_exit_text(x) : NULL;
+	enum exit_cause cause = exit_cause_of(x);
 
 	/* A shutdown's stop is clean, but a job that it interrupts has not done its work. */
-	if (str_same(reason, RUNNER_HOST_RESTARTED) && !work->record.task.iteration)
+	if (cause == EXIT_CAUSE_HOST_SHUTDOWN && !work->record.task.iteration)
 		status_report(work, TASK_SHUTDOWN, "shutdown", REASON_HOST_RESTART, err);
 	else if (err)
-		status_report(work, TASK_FAILED, "started", exit_reason_code(reason), err);
+		status_report(work, TASK_FAILED, "started", exit_reason_code(cause), err);
 	else
 		work_status(work, TASK_COMPLETE, "finished", NULL);
 }
 
 static void exit_report(struct work *work, const struct runner_state *state)
 {
+	const struct task_exit x = exit_of(work, state);
+
 	container_note(work, state);
 	if (!work->exited_wanted && (work->stopping || !work_is_wanted(work))) {
 		work_status(work, TASK_SHUTDOWN, "shutdown", NULL);
 		return;
 	}
 	(void)health_output_note(work, work->unhealthy ? state->health_output : NULL);
-	finish_report(work, state->exit_code, work->unhealthy ? UNHEALTHY : state->error);
+	finish_report(work, &x);
 }
 
 /* Returns whether this node restarts the container, as it does while no manager is reachable. */
@@ -206,10 +241,8 @@ static bool restarts_here(struct work *work, const struct runner_state *state,
 /* Schedules a new container for the same task. The exit enters its history when that starts. */
 static void restart_begin(struct work *work, const struct runner_state *state, int64_t delay_ns)
 {
-	struct task_exit x = work_exit_of(state);
+	struct task_exit x = exit_of(work, state);
 
-	if (work->unhealthy)
-		x.err = (char *)UNHEALTHY;
 	work->restart = RESTART_KEEP;
 	work->record.exit = table_dup(&task_exit_table, &x);
 	work->unhealthy = false;
@@ -229,10 +262,10 @@ static void restart_hand_over(struct work *work)
 
 	work->restart = RESTART_NO;
 	work->due_ms = 0;
+	if (x && !x->err && x->exit_code)
+		x->err = xstrdup("exited while no manager was reachable");
 	if (x && !task_state_final(status_of(work)->state))
-		finish_report(work, x->exit_code,
-			      x->err || !x->exit_code ? x->err
-						      : "exited while no manager was reachable");
+		finish_report(work, x);
 	table_free(&task_exit_table, x);
 	worker_vault_prune(work->worker);
 }
@@ -293,7 +326,7 @@ static void release_note(struct work *work)
 	work->releasing = true;
 	work->exited_wanted = work_is_wanted(work) && !work->stopping;
 	if (status_of(work)->state == TASK_RUNNING)
-		work_status(work, TASK_RUNNING, TASK_RELEASING, NULL);
+		wait_report(work, TASK_RUNNING, TASK_WAIT_RELEASE, NULL);
 }
 
 /* Copies readiness and the failing probe's output to the status. Returns whether they changed. */
@@ -319,10 +352,9 @@ static void starting_report(struct work *work, const struct runner_state *state,
 	const struct task_status *s = status_of(work);
 	auto_free char *err = work_history_error(s, state->unreachable);
 
-	if (changed || strcmp(str_or_empty(s->message), state->starting) != 0 ||
+	if (changed || task_wait_of(s) != state->starting ||
 	    strcmp(str_or_empty(s->err), str_or_empty(err)) != 0)
-		status_report(work, TASK_STARTING, state->starting,
-			      state->unreachable ? REASON_UNREACHABLE : NULL, state->unreachable);
+		wait_report(work, TASK_STARTING, state->starting, state->unreachable);
 }
 
 /* Reports the state of a running task, if the reason why it is unreachable or `changed` is news. */
@@ -454,8 +486,8 @@ static void work_started(struct work *work, int status, const struct runner_stat
 		status_report(work, TASK_FAILED, "starting", state ? state->reason : NULL,
 			      err_text(e));
 	else if (work->awaits_health)
-		work_status(work, TASK_STARTING,
-			    state->starting ? state->starting : TASK_AWAITS_HEALTH, NULL);
+		wait_report(work, TASK_STARTING,
+			    state->starting ? state->starting : TASK_WAIT_HEALTH, NULL);
 	else
 		work_status(work, TASK_RUNNING, again ? WORK_RESTARTED : "started", NULL);
 	if (status == 0 && state->releasing)

@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
+#include "model/swarm/status_codes.h"
 
 #define ERROR_TEXT_MAX (16u << 10)
 
@@ -40,7 +41,8 @@ struct task_exit work_exit_of(const struct runner_state *state)
 	return (struct task_exit){.at = state->finished_ns,
 				  .exit_code = state->exit_code,
 				  .err = (char *)(uintptr_t)state->error,
-				  .container = (char *)(uintptr_t)state->container};
+				  .container = (char *)(uintptr_t)state->container,
+				  .cause = state->cause};
 }
 
 static bool exit_is_failure(const struct task_exit *x)
@@ -110,12 +112,14 @@ bool work_history_recover(struct work *work)
 	return added;
 }
 
-char *work_exit_text(int64_t exit_code, const char *reason)
+char *work_exit_text(const struct task_exit *x)
 {
-	if (str_has_prefix(str_or_empty(reason), RUNNER_HOST_RESTARTED))
-		return xasprintf("%s (exit status %" PRId64 ")", reason, exit_code);
-	return xasprintf("task: non-zero exit (%" PRId64 ")%s%s", exit_code,
-			 str_is_set(reason) ? ": " : "", str_or_empty(reason));
+	enum exit_cause cause = exit_cause_of(x);
+
+	if (cause == EXIT_CAUSE_HOST_SHUTDOWN || cause == EXIT_CAUSE_HOST_CRASH)
+		return xasprintf("%s (exit status %" PRId64 ")", x->err, x->exit_code);
+	return xasprintf("task: non-zero exit (%" PRId64 ")%s%s", x->exit_code,
+			 str_is_set(x->err) ? ": " : "", str_or_empty(x->err));
 }
 
 char *work_history_error(const struct task_status *s, const char *err)
@@ -127,8 +131,7 @@ char *work_history_error(const struct task_status *s, const char *err)
 		return xstrdup(err);
 	(void)buf_adds(&text, str_or_empty(err));
 	for (size_t i = r->failures.n; i-- > 0;) {
-		auto_free char *one =
-			work_exit_text(r->failures.v[i].exit_code, r->failures.v[i].err);
+		auto_free char *one = work_exit_text(&r->failures.v[i]);
 
 		(void)buf_addf(&text, "%s%s", text.len ? "; before that, " : "", one);
 	}

@@ -141,8 +141,8 @@ struct runner_state work_inspect(const struct work *work, const char *id);
 bool work_kept_find(const struct work *work, bool exists, char ret[TASK_KEPT_ID_MAX]);
 /* Returns the exit that `state` describes, with borrowed strings. */
 struct task_exit work_exit_of(const struct runner_state *state);
-/* Returns Swarm's error text for an exit. `reason` may be NULL. The caller frees the result. */
-char *work_exit_text(int64_t exit_code, const char *reason);
+/* Returns Swarm's error text for an exit. The caller frees the result. */
+char *work_exit_text(const struct task_exit *x);
 /*
  * These add to the history in the task's status, and return whether they did. The first moves
  * `record.exit` there, and the second adds the failures of kept containers that the record has

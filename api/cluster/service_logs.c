@@ -14,6 +14,7 @@
 #include "api/error.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "model/wire/error_code.h"
 #include "model/wire/log_search.h"
 
 static void reading_free(void *state)
@@ -102,6 +103,8 @@ void log_source_missing(struct api_req *r, bool warned)
 	struct err e = ERR_INIT;
 
 	(void)err_set(&e, -ENOENT, "%s%s", r->err.msg, warned ? LOG_SEARCH_UNSURE : "");
+	if (warned)
+		api_error_code(r, ERROR_CODE_LOGS_UNSURE);
 	api_reply_error(r, &e);
 }
 

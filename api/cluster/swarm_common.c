@@ -12,6 +12,7 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/wire/error_code.h"
 
 struct manager *api_own_manager(struct api_req *r)
 {
@@ -19,14 +20,18 @@ struct manager *api_own_manager(struct api_req *r)
 	struct manager *m = swarm->manager(swarm->arg);
 	struct swarm_status status = {0};
 
-	if (!m)
-		swarm->status(swarm->arg, &status);
-	if (!m && strcmp(str_or_empty(status.local_state), "locked") == 0)
+	if (m)
+		return m;
+	swarm->status(swarm->arg, &status);
+	if (strcmp(str_or_empty(status.local_state), "locked") == 0) {
 		api_reply_fail(r, -EAGAIN, "%s", API_SWARM_LOCKED);
-	else if (status.manager && status.error)
+		return NULL;
+	}
+	api_error_code(r, ERROR_CODE_NOT_MANAGER);
+	if (status.manager && status.error)
 		api_reply_fail(r, -EAGAIN, "This node is not a swarm manager at the moment: %s",
 			       status.error);
-	else if (!m)
+	else
 		api_reply_fail(
 			r, -EAGAIN, "%s",
 			swarm->active(swarm->arg)
@@ -36,7 +41,7 @@ struct manager *api_own_manager(struct api_req *r)
 				: "This node is not a swarm manager. Use \"docker swarm init\" "
 				  "or \"docker swarm join\" to connect this node to swarm and "
 				  "try again.");
-	return m;
+	return NULL;
 }
 
 struct manager *api_manager(struct api_req *r)

@@ -14,6 +14,7 @@
 #include "manager/manager_stack.h"
 #include "model/value/labels.h"
 #include "model/value/lifetime.h"
+#include "model/wire/error_code.h"
 
 #define LIST_MOVE(to, from) ((to)->v = TAKE_PTR((from)->v), (to)->n = (from)->n, (from)->n = 0)
 
@@ -358,6 +359,7 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 
 	c->reader = NULL;
 	if (!reading) {
+		api_error_code(c->r, ERROR_CODE_COMPOSE_READER);
 		api_reply_error(c->r, e);
 		return;
 	}
@@ -420,10 +422,11 @@ void stack_deploy_ready(struct api_req *r, struct manager *m)
 
 	if (!c)
 		return;
-	if (source_read(c, &source) < 0 ||
-	    compose_reader_start(engine_loop(c->engine), c->request.name, &source,
-				 source_translated, c, &c->reader, &r->err) < 0)
+	if (source_read(c, &source) < 0)
 		api_reply_error(r, &r->err);
+	else if (compose_reader_start(engine_loop(c->engine), c->request.name, &source,
+				      source_translated, c, &c->reader, &r->err) < 0)
+		source_translated(c, NULL, &r->err);
 	else /* the request may last for minutes */
 		explicit_bzero(r->body->p, r->body->len);
 }

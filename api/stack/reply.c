@@ -8,6 +8,7 @@
 #include "api/stack/change.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/wire/error_code.h"
 
 #define T struct stack_object_view
 static const struct field stack_object_view_fields[] = {
@@ -136,6 +137,15 @@ static int refusal_status(const struct stack_result *result)
 	return status == 409 ? status : 400;
 }
 
+/* Returns whether the change has met another one. A failed If-Match would only fail again. */
+static bool is_outdated(const struct stack_result *result)
+{
+	LIST_EACH (note, &result->errors)
+		if (note->code == -ESTALE)
+			return !result->precondition_failed;
+	return false;
+}
+
 bool stack_result_accept(struct stack_change *c, const struct stack_result *result)
 {
 	if (!result) {
@@ -149,6 +159,8 @@ bool stack_result_accept(struct stack_change *c, const struct stack_result *resu
 		stack_message_add(c, note);
 	LIST_EACH (note, &result->warnings)
 		stack_message_add(c, note);
+	if (is_outdated(result))
+		api_error_code(c->r, ERROR_CODE_OUTDATED);
 	if (result->errors.n)
 		stack_errors_reply(c, refusal_status(result));
 	return !result->errors.n;

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/container/attached.h"
+#include "cli/refusal.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
 #include "model/host/exec.h"
@@ -162,8 +163,7 @@ static int exec_stay(struct cli *c, const struct exec_config *x, const char *id,
 static int exec_fail(struct cli *c, const struct flags *f, const struct err *e)
 {
 	int status = cli_fail(c, e);
-	bool unknown = strstr(err_text(e), "unable to find user ") ||
-		       strstr(err_text(e), "unable to find group ");
+	bool unknown = refusal_is(c, e, REFUSAL_NO_USER);
 
 	return unknown && !flag_true(f, "detach") ? CODE_CANNOT_EXECUTE : status;
 }

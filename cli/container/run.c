@@ -15,6 +15,7 @@
 #include "cli/container/attached.h"
 #include "cli/container/container_flags.h"
 #include "cli/image/pull.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
 
@@ -85,7 +86,7 @@ static int create_pulled(struct cli *c, const struct flags *f, const struct buf 
 	if (rc == 0)
 		rc = call_create(c, f, body, ret, e);
 	/* A 404 can also mean a missing network. */
-	if (rc != -ENOENT || when != PULL_MISSING || !strstr(err_text(e), "image"))
+	if (rc != -ENOENT || when != PULL_MISSING || !refusal_is(c, e, REFUSAL_NO_IMAGE))
 		return rc;
 	if (!flag_true(f, "quiet"))
 		(void)fprintf(c->err, "Unable to find image '%s' locally\n", f->args[0]);
@@ -145,9 +146,9 @@ static int run_create(struct cli *c, const struct flags *f, bool attached, struc
 /* Maps a start error to docker's exit status: 127 for a missing command, 126 if not executable. */
 static int start_status(const struct err *e)
 {
-	if (strstr(e->msg, "not found") || strstr(e->msg, "no such file or directory"))
+	if (refusal_is(NULL, e, REFUSAL_NO_COMMAND))
 		return STATUS_NOT_FOUND;
-	if (strstr(e->msg, "permission denied"))
+	if (refusal_is(NULL, e, REFUSAL_NOT_EXECUTABLE))
 		return STATUS_CANNOT_EXECUTE;
 	return CLI_DAEMON_FAILED;
 }

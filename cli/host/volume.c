@@ -9,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/format/listing.h"
+#include "cli/refusal.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -95,7 +96,7 @@ static int volume_remove_on(struct cli *c, const char *node, const char *name, b
 	if (force)
 		path_query(&path, "force", "1");
 	rc = call_do(c, "POST", buf_text(&path), NULL, e);
-	if (rc == -ENOENT && strstr(e->msg, "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		return err_set(e, -ENOSYS,
 			       "this manager is too old to remove the volumes of other nodes; "
 			       "upgrade it");
@@ -137,6 +138,7 @@ struct node_volumes {
 	const json_t *node;
 	json_t *response; /* of a listing; NULL if the request failed */
 	struct err err;
+	bool lacks_route; /* `err` says that the manager does not know the request */
 };
 
 struct volume_survey {
@@ -170,6 +172,7 @@ static void survey_work(struct cli *c, struct volume_survey *s)
 					       flag_true(s->f, "force"), &n->err);
 		else
 			(void)volumes_get(c, s->f, n->node, &n->response, &n->err);
+		n->lacks_route = refusal_is(c, &n->err, REFUSAL_NO_ROUTE);
 	}
 }
 
@@ -234,10 +237,10 @@ static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct lis
 		if (result < 0)
 			continue;
 		*e = n->err;
-		if (strstr(e->msg, "page not found")) {
+		if (n->lacks_route) {
 			result = err_set(e, -ENOSYS,
 					 "this manager is too old for --all-nodes; upgrade it");
-		} else if (e->code == -EPERM || strstr(e->msg, "invalid filter") ||
+		} else if (e->code == -EPERM || refusal_is(NULL, e, REFUSAL_INVALID_FILTER) ||
 			   e->code == -EINVAL) { /* as on every node */
 			result = e->code;
 		} else {

@@ -7,6 +7,7 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/image/archive_file.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/grant.h"
@@ -33,7 +34,7 @@ static void archive_path(const struct flags *f, const char *verb, const char *fl
 
 static int archive_fail(struct cli *c, struct err *e)
 {
-	if (e->code == -ENOENT && strstr(e->msg, "page not found"))
+	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
 		(void)err_set(e, -ENOSYS,
 			      "the daemon is too old to export or import volumes; upgrade it");
 	return cli_fail(c, e);

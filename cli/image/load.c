@@ -12,6 +12,7 @@
 #include "cli/call.h"
 #include "cli/image/archive_file.h"
 #include "cli/image/image.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 
 #define CLEAR_LINE "\033[K"
@@ -146,6 +147,7 @@ int archive_send(struct cli *c, const char *path, const char *input, bool quiet,
 		rc = http_client_call(http, &call, &answer, e);
 	}
 	sending_end(&s);
+	refusal_note(c, rc < 0 ? NULL : &answer);
 	if (rc < 0)
 		return rc;
 	rc = call_status_check(&answer, e);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/http/http_url.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "cli/ssh.h"
 
 #define POLL_MS 100
@@ -125,7 +126,7 @@ int daemon_update(struct daemon *d, const char *family, const json_t *object, co
 			     doc_text(object, "ID"), version);
 
 	/* Docker reports a version conflict with status 500. */
-	if (rc < 0 && strstr(e->msg, "update out of sequence"))
+	if (rc < 0 && refusal_is(NULL, e, REFUSAL_OUTDATED))
 		rc = e->code = -EINPROGRESS;
 	return rc;
 }

@@ -9,6 +9,7 @@
 
 #include "base/limits/provision.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 
 #define CHECK_MS 250   /* between two checks of a wait */
@@ -70,7 +71,7 @@ int provision_refresh(struct provision *p, struct err *e)
 		return 0;
 	}
 	table_done(&list_node_table, &nodes);
-	if (rc != -EPERM && !strstr(e->msg, "not a swarm manager"))
+	if (rc != -EPERM && !refusal_is(p->c, e, REFUSAL_NOT_MANAGER))
 		e->code = -EINPROGRESS;
 	return e->code;
 }

@@ -22,6 +22,7 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/endpoint.h"
+#include "cli/refusal.h"
 
 #define BLOCK (64u << 10)
 #define ACCEPT_RETRY_MS 100 /* after a lack of descriptors */
@@ -247,7 +248,7 @@ static int forwarder_init(struct forwarder *all, const char *task, uint16_t port
 	all->check_path = xasprintf("%s&dry-run=1", all->path);
 	if (rc == 0)
 		rc = call_do(all->cli, "POST", all->check_path, NULL, e);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(all->cli, e, REFUSAL_NO_ROUTE))
 		return err_set(e, -ENOSYS, "the daemon is too old to forward ports; upgrade it");
 	http_client_free(TAKE_PTR(all->cli->http));
 	return rc;

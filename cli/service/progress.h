@@ -94,8 +94,6 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
  * manager is unavailable. `*since` is when the outage began, in monotonic ns; start with 0.
  */
 bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct err *e);
-/* Returns whether the error is the daemon's response that an object does not exist. */
-bool progress_is_not_found(const struct err *e);
 /* Prints why the change has failed, with the output of the task that caused it. */
 void progress_report(struct cli *c, const struct progress *p);
 /*

@@ -15,6 +15,7 @@
 #include "base/limits/progress.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/text.h"
 #include "model/service/mount.h"
@@ -102,7 +103,7 @@ bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct er
 	/* -ENOENT is also the error for a missing socket. */
 	bool unavailable = rc == -EAGAIN || rc == -ECONNREFUSED || rc == -ECONNRESET ||
 			   rc == -ECONNABORTED || rc == -ETIMEDOUT || rc == -EHOSTUNREACH ||
-			   rc == -ENETUNREACH || (rc == -ENOENT && !progress_is_not_found(e));
+			   rc == -ENETUNREACH || (rc == -ENOENT && !refusal_is_not_found(c, e));
 
 	if (!unavailable) {
 		*since = 0;
@@ -119,11 +120,6 @@ bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct er
 		return false;
 	(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	return true;
-}
-
-bool progress_is_not_found(const struct err *e)
-{
-	return e->code == -ENOENT && strstr(err_text(e), "Error response from daemon");
 }
 
 struct waiter {
@@ -220,7 +216,7 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 				p->result = VERDICT_HELD;
 				p->held_by = d->held_by ? d->held_by : d;
 			}
-	} else if (progress_is_not_found(e)) {
+	} else if (refusal_is_not_found(w->c, e)) {
 		p->result = VERDICT_SUPERSEDED;
 		str_set(&p->verdict.message, "the service was removed before it had converged");
 		rc = 0;

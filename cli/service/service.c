@@ -8,6 +8,7 @@
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/image/credentials.h"
+#include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
 #include "cli/service/service_image.h"
@@ -76,7 +77,7 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 	if (rc == 0)
 		service_warn(c, &answer.warnings);
 	table_done(&id_view_table, &answer);
-	if (rc == 0 || !strstr(err_text(e), "unrecognized rollback option good"))
+	if (rc == 0 || !refusal_is(c, e, REFUSAL_NO_GOOD_VERSION))
 		return rc;
 	(void)fprintf(c->err, "warning: this daemon knows no last good version, so the service "
 			      "returns to its previous specification\n");
@@ -101,7 +102,7 @@ static int slot_bind(struct cli *c, const char *name, const char *node, struct e
 	path_query(&path, "slot", dot + 1);
 	path_query(&path, "node", node);
 	rc = call_read(c, "POST", buf_text(&path), NULL, &id_view_table, &answer, e);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		return err_set(
 			e, -ENOSYS,
 			"binding a sticky slot to a node requires Shoal 0.3.0 or later, which this "

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "model/wire/spec_diff.h"
 #include "model/wire/versions.h"
@@ -31,7 +32,7 @@ static int versions_get(struct cli *c, const char *service, struct version_list 
 
 	path_add(&path, "/services/%/history", service);
 	rc = call_get(c, buf_text(&path), &version_list_table, ret, e);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		return err_set(e, -ENOSYS,
 			       "a service's history requires Shoal 0.3.0 or later, which this "
 			       "daemon does not run: upgrade all managers first");

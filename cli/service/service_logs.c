@@ -10,6 +10,7 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/container/logs.h"
+#include "cli/refusal.h"
 #include "cli/service/names.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -325,7 +326,8 @@ int cli_service_logs(struct cli *c, const struct flags *f)
 		rc = task_run(c, f, "services", &e);
 		if (rc == -ENOENT)
 			(void)err_set(&e, -ENOENT, "no such task or service: %s%s", f->args[0],
-				      strstr(e.msg, LOG_SEARCH_UNSURE) ? LOG_SEARCH_UNSURE : "");
+				      refusal_is(c, &e, REFUSAL_LOGS_UNSURE) ? LOG_SEARCH_UNSURE
+									     : "");
 	}
 	table_done(&service_table, &s);
 	return rc < 0 ? cli_fail(c, &e) : 0;

@@ -13,6 +13,7 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/image/credentials.h"
+#include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_image.h"
 #include "cli/spec/spec_flags.h"
@@ -93,7 +94,7 @@ static int run_create(struct cli *c, const struct flags *f, struct id_view *ret,
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
 	if (rc == 0)
 		call_warnings_print(c, &ret->warnings);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		rc = err_set(e, -ENOSYS,
 			     ONE_OFF_FEATURE " requires Shoal 0.3.0 or later, which this daemon "
 					     "does not run: upgrade all managers first");
@@ -222,7 +223,7 @@ static void run_remove(struct service_run *r)
 	do
 		rc = call_do(r->c, "DELETE", buf_text(&path), NULL, &e);
 	while (progress_outage_wait(r->c, &r->outage, rc, &e));
-	if (rc < 0 && !progress_is_not_found(&e)) {
+	if (rc < 0 && !refusal_is_not_found(r->c, &e)) {
 		(void)err_wrap(
 			&e, "cannot remove job %s; the managers remove it after its task has ended",
 			r->id);
@@ -248,7 +249,7 @@ static int run_follow(struct service_run *r)
 	if (run_signal) {
 		(void)fprintf(r->c->err, "Stopping the task.\n");
 		status = 128 + run_signal;
-	} else if (rc < 0 && progress_is_not_found(&e)) {
+	} else if (rc < 0 && refusal_is_not_found(r->c, &e)) {
 		(void)err_set(&result, rc, "the task's result is unknown: job %s was removed",
 			      r->id);
 	} else if (rc < 0) {

@@ -8,11 +8,9 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/confirm.h"
+#include "cli/refusal.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
-
-/* The refusal of a dry run by the releases whose routes lack one. */
-#define NO_DRY_RUN "unknown query parameter \"dry-run\""
 
 /* Fills `ret` with the managers' warnings. Returns 1, or 0 if the daemon is too old for that. */
 static int recovery_preview(struct cli *c, const struct buf *path, struct id_view *ret,
@@ -26,7 +24,8 @@ static int recovery_preview(struct cli *c, const struct buf *path, struct id_vie
 	path_query(&dry_run, "consistent", "1");
 	if (call_read(c, "POST", buf_text(&dry_run), NULL, &id_view_table, ret, &why) == 0)
 		return 1;
-	return strstr(err_text(&why), NO_DRY_RUN) ? 0 : err_set(e, why.code, "%s", err_text(&why));
+	return refusal_is(c, &why, REFUSAL_NO_DRY_RUN) ? 0
+						       : err_set(e, why.code, "%s", err_text(&why));
 }
 
 /* Shows the warnings, if there are any. With `asks`, it fails unless the user accepts them. */

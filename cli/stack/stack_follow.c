@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
@@ -21,7 +22,7 @@
 
 static int follow_fail(struct cli *c, struct err *e)
 {
-	if (e->code == -ENOENT && strstr(err_text(e), "page not found"))
+	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
 		(void)err_set(e, -ENOSYS,
 			      "this daemon's version of Shoal cannot follow a git branch: upgrade "
 			      "all managers first");

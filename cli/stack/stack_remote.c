@@ -12,6 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/text/utf8.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "model/compose/source.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
@@ -20,7 +21,6 @@
 
 #define STATUS_NOT_ALLOWED 405
 #define STATUS_TOO_LARGE 413
-#define READER_FAILURE "cannot read the Compose files" /* see api/compose_reader.c */
 
 /* ---- The response ---- */
 
@@ -74,6 +74,7 @@ static int remote_send(struct cli *c, const char *method, const struct buf *path
 
 	if (rc == 0)
 		rc = http_client_call(http, &call, &answer, e);
+	refusal_note(c, rc < 0 ? NULL : &answer);
 	if (rc < 0)
 		return rc;
 	rc = call_status_check(&answer, e);
@@ -155,7 +156,7 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 
 int stack_remote_fail(struct cli *c, struct err *e)
 {
-	if (e->code == -ENOENT && strstr(err_text(e), "page not found"))
+	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
 		(void)err_set(e, -ENOSYS,
 			      "a stack's versions require Shoal 0.3.0 or later, which this daemon "
 			      "does not run: upgrade all managers first");
@@ -354,8 +355,8 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 		status = deploy_decline(c, f, "it is too large");
 	else if (rc == 0 || r.errors.n)
 		status = result_print(c, &r, &p->warnings);
-	else if (r.status && strstr(err_text(&e), READER_FAILURE))
-		status = reader_failure_decline(c, f, strstr(err_text(&e), READER_FAILURE));
+	else if (r.status && refusal_is(c, &e, REFUSAL_COMPOSE_READER))
+		status = reader_failure_decline(c, f, refusal_message(&e));
 	else if (rc == -ENOSYS || r.status == STATUS_NOT_ALLOWED)
 		status = deploy_decline(c, f, NULL);
 	else

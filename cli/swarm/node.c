@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/refusal.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/swarm/status.h"
 #include "cli/views.h"
@@ -175,9 +176,9 @@ static int update_once(struct cli *c, const struct flags *f, struct err *e)
  * Returns true, and clears the error, if the update hit a version conflict and should be retried.
  * Conflicts are common, because status changes also advance a node's version.
  */
-static bool is_worth_again(int rc, unsigned *tries, struct err *e)
+static bool is_worth_again(const struct cli *c, int rc, unsigned *tries, struct err *e)
 {
-	if (rc == 0 || ++*tries >= TRIES || !strstr(err_text(e), "update out of sequence"))
+	if (rc == 0 || ++*tries >= TRIES || !refusal_is(c, e, REFUSAL_OUTDATED))
 		return false;
 	*e = ERR_INIT;
 	return true;
@@ -190,7 +191,7 @@ static int node_update(struct cli *c, const struct flags *f, struct err *e)
 
 	do
 		rc = update_once(c, f, e);
-	while (is_worth_again(rc, &tries, e));
+	while (is_worth_again(c, rc, &tries, e));
 	return rc;
 }
 
@@ -219,7 +220,7 @@ int node_label_set(struct cli *c, const char *node, const char *key, const char 
 
 	do
 		rc = label_set_once(c, node, key, value, e);
-	while (is_worth_again(rc, &tries, e));
+	while (is_worth_again(c, rc, &tries, e));
 	return rc;
 }
 
@@ -236,7 +237,7 @@ int node_drain_start(struct cli *c, const char *path, const char *order, struct 
 		if (rc == 0)
 			rc = spec_send(c, &n, order, e);
 		table_done(&node_table, &n);
-	} while (is_worth_again(rc, &tries, e));
+	} while (is_worth_again(c, rc, &tries, e));
 	return rc;
 }
 
@@ -268,7 +269,7 @@ static int role_set(struct cli *c, const char *node, enum node_role role, bool *
 
 	do
 		rc = role_set_once(c, node, role, ret_had, e);
-	while (is_worth_again(rc, &tries, e));
+	while (is_worth_again(c, rc, &tries, e));
 	return rc;
 }
 

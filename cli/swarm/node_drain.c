@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/node.h"
@@ -77,7 +78,7 @@ static int departure_add(struct drain *d, const struct task_view *t, struct err 
 			return 0;
 	path_add(&path, "/services/%", t->service);
 	rc = call_get(d->c, buf_text(&path), &service_view_table, &s, e);
-	if (rc < 0 && !progress_is_not_found(e))
+	if (rc < 0 && !refusal_is_not_found(d->c, e))
 		return rc;
 	name = s.s.spec.name ? s.s.spec.name : t->service;
 	*LIST_ADD(&d->all) = (struct departure){
@@ -148,7 +149,7 @@ static int departure_poll(struct drain *d, struct departure *p, const struct lis
 		state = xstrdup("stopped");
 	} else if (!state) {
 		rc = tasks_get(d->c, "service", p->service, &tasks, e);
-		if (rc < 0 && !progress_is_not_found(e))
+		if (rc < 0 && !refusal_is_not_found(d->c, e))
 			return rc;
 		state = slot_evaluate(p, &tasks);
 		table_done(&list_task_view_table, &tasks);

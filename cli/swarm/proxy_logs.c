@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "cli/format/template.h"
 #include "cli/json_lines.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
 
@@ -80,7 +81,7 @@ int cli_proxy_logs(struct cli *c, const struct flags *f)
 	if (path_time(&path, f, "since", &e) < 0)
 		return cli_fail(c, &e);
 	if (json_lines_get(c, buf_text(&path), access_print, &sink, &e) < 0) {
-		if (strstr(e.msg, "page not found"))
+		if (refusal_is(c, &e, REFUSAL_NO_ROUTE))
 			(void)err_set(&e, -ENOSYS,
 				      "this manager is too old to have an access log; upgrade it");
 		return cli_fail(c, &e);

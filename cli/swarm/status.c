@@ -9,6 +9,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "model/problem/problem.h"
 
@@ -53,7 +54,7 @@ static int problems_get(struct cli *c, const char *service, struct problem_list 
 	if (service)
 		path_query(&path, "service", service);
 	rc = call_get(c, buf_text(&path), &problem_list_table, ret, e);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		return err_set(
 			e, rc,
 			"this daemon cannot list problems: upgrade it, or use another manager");

@@ -16,6 +16,7 @@
 #include "cli/call.h"
 #include "cli/headers.h"
 #include "cli/login_dir.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/ui/loopback.h"
 #include "cli/ui/sso_callback.h"
@@ -77,7 +78,7 @@ static int token_revoke(struct cli *c, const char *token, struct err *e)
 	path_add(&path, "/oidc/logout");
 	if (call_bearer_set(c, token, e) == 0 && call_do(c, "POST", buf_text(&path), NULL, e) == 0)
 		return 0;
-	if (strstr(err_text(e), "authentication required"))
+	if (refusal_is(c, e, REFUSAL_UNAUTHENTICATED))
 		return 0;
 	return err_wrap(
 		e,

@@ -10,6 +10,7 @@
 #include "base/id.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/refusal.h"
 #include "cli/ui/loopback.h"
 #include "cli/ui/ui_server.h"
 
@@ -23,7 +24,7 @@ static int ui_daemon_check(struct cli *c, struct err *e)
 	path_add(&problems, "/problems");
 	path_add(&swarm, "/swarm");
 	rc = call_do(c, "GET", buf_text(&self), NULL, e);
-	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
+	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		return err_set(e, rc,
 			       "the daemon at %s has no web UI: upgrade it, or use another manager",
 			       c->endpoint->url);

@@ -2235,6 +2235,12 @@ components:
           schema: {$ref: "#/components/schemas/Error"}
     Error:
       description: Another error. A request that failed with 503 may succeed later or on another node.
+      headers:
+        X-Shoal-Error:
+          description: >-
+            A code that stays when the message is reworded: no-route, outdated, not-manager, unauthenticated,
+            compose-reader or logs-unsure. Other errors have none.
+          schema: {type: string}
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Error"}
@@ -2304,6 +2310,7 @@ components:
             StartedAt: {type: string, format: date-time}
             CompletedAt: {type: string, format: date-time}
             Message: {type: string}
+            TaskID: {type: string, description: "The task whose failure paused or undid the update"}
         Deployment:
           type: object
           description: The verdict on the creation, or on the latest update of the tasks. Scaling begins none, and jobs have none.
@@ -2359,6 +2366,9 @@ components:
             Err: {type: string}
             Reason: {type: string}
             Unready: {type: boolean}
+            WaitCode:
+              type: integer
+              description: What the task waits for. 1 is its health check, 2 readiness, 3 a listener, 4 an address, 5 the release of its volumes.
             ContainerStatus:
               type: object
               additionalProperties: true

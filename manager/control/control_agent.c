@@ -15,6 +15,7 @@
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/status_codes.h"
 
 /*
  * Returns true if the report is newer than the stored status. States only advance, and reports of
@@ -277,6 +278,7 @@ void control_node_orphan(struct control *c, const char *node, const char *why)
 		if (!old->evicted) {
 			t->status.state = TASK_ORPHANED;
 			t->status.timestamp = t->ended = c->now_ns;
+			t->status.wait = TASK_WAIT_NONE;
 			str_set(&t->status.message, why);
 		}
 		t->evicted = false;
@@ -309,9 +311,8 @@ int control_node_left(struct control *c, const struct control_request *r, struct
 	if (n->status.state != NODE_DOWN || n->description.tunnel) {
 		struct node *left = object_clone(&n->o);
 
-		left->status.state = NODE_DOWN;
+		node_left_set(&left->status, NODE_HAS_LEFT);
 		left->down = (struct clock_stamp){c->now_ns, c->clock};
-		str_set(&left->status.message, NODE_HAS_LEFT);
 		table_free(&tunnel_end_table, TAKE_PTR(left->description.tunnel));
 		changes_update(c->out, &n->o, &left->o, c->now_ns);
 	}

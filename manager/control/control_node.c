@@ -13,6 +13,7 @@
 #include "manager/rules/node_level.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/service.h"
+#include "model/swarm/status_codes.h"
 #include "model/swarm/trust.h"
 
 static size_t managers_count(const struct store *view)
@@ -272,8 +273,7 @@ int control_node_leave(struct control *c, const struct control_request *r, struc
 	n = object_clone(&old->o);
 	n->spec.role = ROLE_WORKER;
 	table_free(&manager_status_table, TAKE_PTR(n->manager));
-	n->status.state = NODE_DOWN;
-	str_set(&n->status.message, NODE_HAS_LEFT);
+	node_left_set(&n->status, NODE_HAS_LEFT);
 	changes_update(c->out, &old->o, &n->o, c->now_ns);
 	str_set(&c->answer->id, n->o.id);
 	return 0;

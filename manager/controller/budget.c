@@ -7,6 +7,7 @@
 
 #include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/status_codes.h"
 #include "model/value/features.h"
 
 bool budget_covers(const struct store *s, const struct task *t)
@@ -75,7 +76,7 @@ bool budget_allows(const struct controller_step *step, const struct slots *slots
 bool successor_is_prepared(const struct store *s, const struct task *t)
 {
 	if (t->status.state == TASK_NEW)
-		return strcmp(str_or_empty(t->status.message), TASK_AWAITS_ADDRESS) == 0;
+		return task_wait_of(&t->status) == TASK_WAIT_ADDRESS;
 	return t->status.state == TASK_READY && node_keeps_tasks(store_node(s, t->node));
 }
 

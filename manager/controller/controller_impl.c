@@ -60,6 +60,7 @@ void controller_status_set(const struct controller_step *step, struct task *t,
 	t->status.timestamp = step->now_ns;
 	if (task_state_final(state))
 		t->ended = step->now_ns;
+	t->status.wait = TASK_WAIT_NONE;
 	str_set(&t->status.message, message);
 	str_set(&t->status.err, err);
 	str_set(&t->status.reason, NULL);

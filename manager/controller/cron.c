@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
 #include "model/service/schedule.h"
+#include "model/swarm/status_codes.h"
 #include "model/value/labels.h"
 
 struct controller_cron {
@@ -87,11 +88,13 @@ static void cron_decide(struct controller_step *step, const struct service *svc,
 
 	state->since = now;
 	if (!in_time && !(s->run_missed && cron_is_due(s, oldest, now))) {
-		str_set(&state->decision, SCHEDULE_MISSED);
+		schedule_skip_set(state, SCHEDULE_SKIP_MISSED, SCHEDULE_MISSED);
 	} else if (s->overlap == OVERLAP_FORBID && is_busy(step->store, svc)) {
-		free(state->decision);
-		state->decision = xasprintf(SCHEDULE_OVERLAPS "%" PRIu64 " is not complete",
-					    edit->job->iteration.index);
+		auto_free char *why =
+			xasprintf(SCHEDULE_SKIPPED "iteration %" PRIu64 " is not complete",
+				  edit->job->iteration.index);
+
+		schedule_skip_set(state, SCHEDULE_SKIP_OVERLAP, why);
 	} else {
 		if (in_time && !s->run_missed && cron_is_due(s, since, now - SCHEDULE_LATE_NS))
 			state->missed = now;
@@ -111,7 +114,7 @@ static void cron_explain(struct controller_step *step, const struct service *svc
 	if (svc->job->schedule->decision && strcmp(svc->job->schedule->decision, why) == 0)
 		return;
 	edit = object_clone(&svc->o);
-	str_set(&edit->job->schedule->decision, why);
+	schedule_skip_set(edit->job->schedule, SCHEDULE_SKIP_MISSED, why);
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 

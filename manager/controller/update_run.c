@@ -17,9 +17,9 @@
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_targets.h"
+#include "model/swarm/status_codes.h"
 #include "scheduler/scheduler.h"
 
-#define ROLLED_BACK "update rolled back"
 #define WAITS "; waiting: "
 
 /* ---- Status ---- */
@@ -57,13 +57,13 @@ void update_status_set(struct update_step *s, enum update_state state, const cha
 	str_set(&svc->update_status->message, message);
 }
 
-static void run_roll_back(struct update_step *s, const char *cause)
+static void run_roll_back(struct update_step *s, const char *cause, const char *task)
 {
 	struct service *svc = update_edit(s);
 	auto_free char *why = NULL;
 
 	(void)service_good_stage(s->step->store, svc);
-	why = xasprintf(ROLLED_BACK " due to %s%s", cause,
+	why = xasprintf("update rolled back due to %s%s", cause,
 			proxy_route_keep(s->step->store, svc)
 				? "; the HTTP route stays, because the previous one's host is "
 				  "taken or its secret is gone"
@@ -71,6 +71,8 @@ static void run_roll_back(struct update_step *s, const char *cause)
 	verdict_fail(s, why);
 	service_spec_roll_back(svc, false, s->step->store, s->step->now_ns, s->step->out);
 	update_status_set(s, UPDATE_ROLLBACK_STARTED, why);
+	str_set(&svc->update_status->task, task);
+	svc->update_status->automatic = true;
 }
 
 /* Checks that the service can return to its last good version, or else to its previous spec. */
@@ -91,13 +93,16 @@ static int roll_back_check(const struct update_step *s, struct err *e)
 	return rc;
 }
 
-static void run_pause(struct update_step *s, const char *why)
+static void run_pause(struct update_step *s, const char *why, const char *task)
 {
 	verdict_fail(s, why);
 	update_status_set(s, is_rollback(s->svc) ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
+	str_set(&s->edit->update_status->task, task);
 }
 
-void update_fail(struct update_step *s, const char *cause)
+/* Does the work of update_fail(). `task` is the ID of the task whose failure is the cause, or NULL.
+ */
+static void run_fail(struct update_step *s, const char *cause, const char *task)
 {
 	bool back = is_rollback(s->svc);
 	bool rolls = !back && (s->rules.action == UPDATE_ROLL_BACK || service_canary(s->svc));
@@ -109,7 +114,7 @@ void update_fail(struct update_step *s, const char *cause)
 	else if (rolls)
 		(void)roll_back_check(s, &hindered);
 	if (rolls && !hindered.code) {
-		run_roll_back(s, cause);
+		run_roll_back(s, cause, task);
 		return;
 	}
 	if (service_route_is_on_trial(s->svc) && service_update_is_over(s->svc)) {
@@ -122,7 +127,12 @@ void update_fail(struct update_step *s, const char *cause)
 	why = xasprintf("%s paused due to %s%s%s", back ? "rollback" : "update", cause,
 			rolls ? ": cannot roll back service because " : "",
 			rolls ? err_text(&hindered) : "");
-	run_pause(s, why);
+	run_pause(s, why, task);
+}
+
+void update_fail(struct update_step *s, const char *cause)
+{
+	run_fail(s, cause, NULL);
 }
 
 void update_check_failures(struct update_step *s)
@@ -134,7 +144,7 @@ void update_check_failures(struct update_step *s)
 	if (service_canary(s->svc) ||
 	    (s->rules.action != UPDATE_CONTINUE &&
 	     (double)run->failed > s->rules.max_failure_ratio * (double)run->total))
-		update_fail(s, cause);
+		run_fail(s, cause, s->failed->o.id);
 }
 
 /* Notes a new task that has exited, turned unready or missed its deadline. `t` may be NULL. */
@@ -392,7 +402,7 @@ static void run_complete(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
 	const char *why = str_or_empty(svc->update_status->message);
-	bool caused = strncmp(why, ROLLED_BACK, strlen(ROLLED_BACK)) == 0;
+	bool caused = rollback_is_automatic(svc->update_status);
 	auto_free char *back = xasprintf("rollback completed%s%.*s", caused ? ": " : "",
 					 caused ? (int)base_length(why) : 0, why);
 
@@ -401,6 +411,8 @@ static void run_complete(struct update_step *s)
 	else
 		update_status_set(s, UPDATE_COMPLETED, "update completed");
 	svc->update_status->completed = s->step->now_ns;
+	if (!caused)
+		str_set(&svc->update_status->task, NULL);
 }
 
 /*
@@ -419,7 +431,7 @@ static void run_give_up(struct update_step *s)
 		n == 1 ? "its replacement" : "their replacements", s->svc->spec.name);
 
 	failure_note(s, verdict_culprit(s, &s->u->abandoned));
-	run_pause(s, why);
+	run_pause(s, why, NULL);
 }
 
 void update_queue_step(struct update_step *s, const char *queued_key)

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "manager/member/manager_impl.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/status_codes.h"
 
 #define CHECK_MS 5000
 #define ABSENT_NS (30 * NS_PER_SEC) /* counted from when the node joined */
@@ -26,12 +27,6 @@ static bool absent_is_member(struct manager *m, const char *node)
 	return false;
 }
 
-static bool has_left(const struct node *n)
-{
-	return n->status.state == NODE_DOWN && n->status.message &&
-	       strcmp(n->status.message, NODE_HAS_LEFT) == 0;
-}
-
 /* A node that has ever opened a session, or is in the Raft configuration, may still return. */
 static bool never_started(struct manager *m, const struct node *n, int64_t now)
 {
@@ -43,7 +38,7 @@ static bool is_absent(struct manager *m, const struct node *n, int64_t now)
 {
 	return n->spec.role == ROLE_MANAGER && strcmp(n->o.id, m->node) != 0 &&
 	       manager_reachability(m, n->o.id) != REACHABILITY_REACHABLE &&
-	       (has_left(n) || never_started(m, n, now));
+	       (node_has_left(&n->status) || never_started(m, n, now));
 }
 
 static void absent_demoted(void *arg, int status, const struct control_answer *answer,
@@ -75,7 +70,8 @@ static void absent_fire(struct world_timer *t)
 			continue;
 		log_warn("node %s is a manager but %s: demoting it to a worker and marking it "
 			 "down; remove it with `node rm`",
-			 n->o.id, has_left(n) ? "has left" : "never started after joining");
+			 n->o.id,
+			 node_has_left(&n->status) ? "has left" : "never started after joining");
 		r.id = n->o.id;
 		m->absent_call = manager_control(m, &r, absent_demoted, m);
 		return;

@@ -18,6 +18,7 @@
 #include "model/problem/reason.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/status_codes.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
 
@@ -251,11 +252,19 @@ static bool timeout_check(const struct service_survey *v, const struct problem_s
 	return true;
 }
 
+/* Returns a decision without its label, which the problem's title replaces. */
+static const char *skip_explanation(const char *decision)
+{
+	const char *colon = strchr(str_or_empty(decision), ':');
+
+	return colon ? colon + 1 + strspn(colon + 1, " ") : decision;
+}
+
 static void schedule_problem_check(const struct service_survey *v, const struct problem_sink *sink)
 {
 	const struct service *s = v->service;
 	const struct job_schedule *state = s->job ? s->job->schedule : NULL;
-	const char *decision = state ? str_or_empty(state->decision) : "";
+	enum schedule_skip skip = state ? schedule_skip_of(state) : SCHEDULE_SKIP_NONE;
 	struct problem_draft d = {
 		.code = PROBLEM_JOB_SKIPPED, .object = &s->o, .reason = REASON_MISSED};
 
@@ -269,13 +278,12 @@ static void schedule_problem_check(const struct service_survey *v, const struct 
 		problem_report(sink, &d, "The schedule of %s is suspended", s->spec.name);
 		return;
 	}
-	if (strncmp(decision, SCHEDULE_SKIPPED, strlen(SCHEDULE_SKIPPED)) == 0 &&
-	    state->since >= s->job->last_execution) {
-		d.message = decision + strlen(SCHEDULE_SKIPPED);
-		if (strncmp(decision, SCHEDULE_OVERLAPS, strlen(SCHEDULE_OVERLAPS)) == 0)
+	if (skip && state->since >= s->job->last_execution) {
+		d.message = skip_explanation(state->decision);
+		if (skip == SCHEDULE_SKIP_OVERLAP)
 			d.reason = REASON_OVERLAP;
 	} else if (state->missed && !is_older(v, state->missed, LIMIT_PROBLEM_RECENT_MS)) {
-		d.message = &SCHEDULE_MISSED[strlen(SCHEDULE_SKIPPED)];
+		d.message = skip_explanation(SCHEDULE_MISSED);
 	}
 	if (d.message)
 		problem_report(sink, &d, "A run of %s was skipped", s->spec.name);

@@ -11,10 +11,9 @@
 /* A run that is later than this counts as missed. No leader election takes this long. */
 #define SCHEDULE_LATE_NS (60 * 1000000000LL)
 
-/* The beginnings of the decisions that start no run. */
+/* The beginning of the decisions that start no run, and one of them. */
 #define SCHEDULE_SKIPPED "skipped: "
 #define SCHEDULE_MISSED SCHEDULE_SKIPPED "no manager was available at the scheduled time"
-#define SCHEDULE_OVERLAPS SCHEDULE_SKIPPED "iteration "
 
 enum schedule_overlap { OVERLAP_FORBID, OVERLAP_ALLOW, OVERLAP_REPLACE };
 

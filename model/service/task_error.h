@@ -6,16 +6,13 @@
  */
 #pragma once
 
-#include <string.h>
-
-#include "base/mem.h"
+#include "model/swarm/status_codes.h"
 #include "model/swarm/task.h"
 
 /* Returns what keeps the proxy from a task that may still start listening, or NULL. */
 static inline const char *task_route_obstacle(const struct task_status *s)
 {
-	bool waits = s->state == TASK_STARTING &&
-		     strcmp(str_or_empty(s->message), TASK_AWAITS_LISTENER) == 0;
+	bool waits = task_wait_of(s) == TASK_WAIT_LISTENER;
 
 	return waits && s->container ? s->container->health_output : NULL;
 }

@@ -10,6 +10,7 @@
 #include "model/service/depends.h"
 #include "model/service/deployment_rules.h"
 #include "model/service/schedule.h"
+#include "model/swarm/status_codes.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
 
@@ -303,15 +304,15 @@ static enum verdict_result verdict_of_update(struct verdict *v, const struct upd
 	static const char *const ends[] = {[UPDATE_PAUSED] = "update paused",
 					   [UPDATE_ROLLBACK_PAUSED] = "rollback paused",
 					   [UPDATE_ROLLBACK_COMPLETED] = "rolled back"};
-	static const char mark[] = "termination of task ";
-	const char *end = u && u->state < ARRAY_LEN(ends) ? ends[u->state] : NULL, *task;
+	const char *end = u && u->state < ARRAY_LEN(ends) ? ends[u->state] : NULL;
+	char *task;
 
 	if (!end || (u->state == UPDATE_ROLLBACK_COMPLETED && !verdict_is_undone(v, u)))
 		return VERDICT_WAIT;
-	task = strstr(str_or_empty(u->message), mark);
+	task = update_failed_task(u);
 	if (task) {
 		free(v->task);
-		v->task = xstrndup(task + strlen(mark), strcspn(task + strlen(mark), ":;, "));
+		v->task = task;
 	}
 	return verdict_end(
 		v, VERDICT_FAILED,

@@ -82,6 +82,7 @@ static const struct field node_status_fields[] = {
 	FIELD_ENUM(T, 1, state, "State", 0, node_state_names),
 	FIELD_STR(T, 2, message, "Message", FIELD_OMIT),
 	FIELD_STR(T, 3, addr, "Addr", FIELD_OMIT),
+	FIELD_U32(T, 4, code, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(node_status, node_status_fields, TABLE_REST(node_status));

@@ -80,6 +80,7 @@ extern const struct table node_description_table;
 
 struct node_status {
 	enum node_state state;
+	uint32_t code; /* of `message`; read it with node_has_left() */
 	char *message;
 	char *addr; /* the source address of its session */
 	struct table_rest *rest;

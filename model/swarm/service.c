@@ -147,9 +147,8 @@ TABLE_DEFINE(job_iteration, job_iteration_fields, TABLE_REST(job_iteration));
 
 #define T struct job_schedule
 static const struct field job_schedule_fields[] = {
-	FIELD_TIME(T, 1, since, "DecidedUntil", 0),
-	FIELD_STR(T, 2, decision, "Decision", 0),
-	FIELD_TIME(T, 3, missed, NULL, 0),
+	FIELD_TIME(T, 1, since, "DecidedUntil", 0), FIELD_STR(T, 2, decision, "Decision", 0),
+	FIELD_TIME(T, 3, missed, NULL, 0),          FIELD_U32(T, 4, code, NULL, 0),
 	FIELD_TIME(T, 0, next, "Next", FIELD_OMIT),
 };
 #undef T

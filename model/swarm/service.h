@@ -30,6 +30,7 @@ extern const struct table job_mode_table;
 struct job_schedule {
 	int64_t since;  /* all runs due up to this time have been decided */
 	char *decision; /* the latest decision, as text for users */
+	uint32_t code;  /* of `decision`; read it with schedule_skip_of() */
 	int64_t missed; /* when a punctual run last followed missed ones, or 0 */
 	int64_t next;   /* the next scheduled time, or 0; only in API responses */
 	struct table_rest *rest;

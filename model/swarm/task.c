@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "model/netpolicy/netpolicy.h"
 #include "model/problem/reason.h"
+#include "model/swarm/status_codes.h"
 
 const char *const task_state_names[TASK_ORPHANED + 1] = {
 	[TASK_NEW] = "new",           [TASK_PENDING] = "pending",     [TASK_ASSIGNED] = "assigned",
@@ -44,6 +45,7 @@ static const struct field task_exit_fields[] = {
 	FIELD_I64(T, 2, exit_code, "ExitCode", 0),
 	FIELD_STR(T, 3, err, "Err", FIELD_OMIT),
 	FIELD_STR(T, 4, container, "ContainerID", FIELD_OMIT),
+	FIELD_U32(T, 5, cause, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task_exit, task_exit_fields, TABLE_REST(task_exit));
@@ -70,6 +72,7 @@ static const struct field task_status_fields[] = {
 	FIELD_STR(T, 20, reason, "Reason", FIELD_OMIT),
 	FIELD_BOOL(T, 11, unready, "Unready", FIELD_OMIT),
 	FIELD_BOOL(T, 12, downloading, "Downloading", FIELD_OMIT),
+	FIELD_U32(T, 13, wait, "WaitCode", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(task_status, task_status_fields, TABLE_REST(task_status));
@@ -127,6 +130,19 @@ static const struct field task_fields[] = {
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));
 
+const char *task_wait_message(enum task_wait wait)
+{
+	static const char *const messages[] = {
+		[TASK_WAIT_HEALTH] = "waiting for its health check",
+		[TASK_WAIT_READINESS] = "waiting until it is ready",
+		[TASK_WAIT_LISTENER] = "waiting until it listens",
+		[TASK_WAIT_ADDRESS] = "waiting for the old task's address",
+		[TASK_WAIT_RELEASE] = "releasing its volumes",
+	};
+
+	return messages[wait];
+}
+
 bool task_is_unreachable(const struct task *t)
 {
 	return t->status.state == TASK_STARTING &&
@@ -141,11 +157,11 @@ const char *task_reason(const struct task *t)
 		return s->reason;
 	switch (s->state) {
 	case TASK_STARTING:
-		if (strcmp(str_or_empty(s->message), TASK_AWAITS_HEALTH) == 0)
+		if (task_wait_of(s) == TASK_WAIT_HEALTH)
 			return REASON_HEALTH_PENDING;
-		if (strcmp(str_or_empty(s->message), TASK_AWAITS_READINESS) == 0)
+		if (task_wait_of(s) == TASK_WAIT_READINESS)
 			return REASON_UNREADY;
-		if (strcmp(str_or_empty(s->message), TASK_AWAITS_LISTENER) == 0)
+		if (task_wait_of(s) == TASK_WAIT_LISTENER)
 			return REASON_NOT_LISTENING;
 		return REASON_SLOW;
 	case TASK_RUNNING:

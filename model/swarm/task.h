@@ -56,12 +56,22 @@ struct port_status {
 };
 extern const struct table port_status_table;
 
+/* Why a container exited, if that changes how its task ends. These numbers are stored. */
+enum exit_cause {
+	EXIT_CAUSE_OTHER,
+	EXIT_CAUSE_UNHEALTHY,
+	EXIT_CAUSE_OUT_OF_MEMORY,
+	EXIT_CAUSE_HOST_SHUTDOWN, /* the host stopped it in order, and has restarted since */
+	EXIT_CAUSE_HOST_CRASH,
+};
+
 /* An exit of one of a task's containers. */
 struct task_exit {
 	int64_t at; /* by the node's wall clock; 0 if unknown */
 	int64_t exit_code;
 	char *err;       /* the reason, if more than the code is known */
 	char *container; /* NULL if the container had disappeared */
+	uint32_t cause;  /* enum exit_cause; read it with exit_cause_of() */
 	struct table_rest *rest;
 };
 extern const struct table task_exit_table;
@@ -74,16 +84,33 @@ struct local_restarts {
 };
 extern const struct table local_restarts_table;
 
+/* What a task waits for within its state. These numbers are stored, and the API shows them. */
+enum task_wait {
+	TASK_WAIT_NONE,
+	/* It is still STARTING although its container runs. */
+	TASK_WAIT_HEALTH,
+	TASK_WAIT_READINESS,
+	TASK_WAIT_LISTENER,
+	/* It is NEW: a held successor that needs the address of the task that it replaces. */
+	TASK_WAIT_ADDRESS,
+	/*
+	 * It is still RUNNING although its process has exited. `unhealthy` is set with it, so that
+	 * managers of every release take the task out of the load balancers.
+	 */
+	TASK_WAIT_RELEASE,
+};
+
 struct task_status {
 	int64_t timestamp;
 	enum task_state state;
+	uint32_t wait; /* enum task_wait; read it with task_wait_of() */
 	char *message;
 	char *err;
 	char *reason; /* classifies `err` (model/problem/reason.h); earlier releases set none */
 	struct container_status *container;
 	struct port_status *ports;       /* NULL if it publishes no host-mode ports */
 	struct local_restarts *restarts; /* NULL if there were none */
-	bool unhealthy;   /* its node is stopping it as unhealthy, or see TASK_RELEASING */
+	bool unhealthy;   /* its node is stopping it as unhealthy, or see TASK_WAIT_RELEASE */
 	bool paused;      /* it is running, but its container is frozen */
 	bool unready;     /* it is running and was ready, but its readiness probe fails */
 	bool downloading; /* it is PREPARING, and each report means that its image's download has
@@ -92,19 +119,10 @@ struct task_status {
 };
 extern const struct table task_status_table;
 
-/* Status messages of a task that is still STARTING although its container runs. */
-#define TASK_AWAITS_HEALTH "waiting for its health check"
-#define TASK_AWAITS_LISTENER "waiting until it listens"
-#define TASK_AWAITS_READINESS "waiting until it is ready"
-/* The status message of a held successor that needs the address of the task that it replaces. */
-#define TASK_AWAITS_ADDRESS "waiting for the old task's address"
+/* Returns the status message for a wait, or NULL for TASK_WAIT_NONE. */
+const char *task_wait_message(enum task_wait wait);
 /* The status message of a task that has `unready` set. */
 #define TASK_UNREADY "not ready"
-/*
- * The status message of a task that is still RUNNING although its process has exited. `unhealthy`
- * is set with it, so that managers of every release take the task out of the load balancers.
- */
-#define TASK_RELEASING "releasing its volumes"
 
 /* An attachment to one network. */
 struct attachment {

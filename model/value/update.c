@@ -37,6 +37,8 @@ static const struct field update_status_fields[] = {
 	FIELD_TIME(T, 2, started, "StartedAt", FIELD_OMIT),
 	FIELD_TIME(T, 3, completed, "CompletedAt", FIELD_OMIT),
 	FIELD_STR(T, 4, message, "Message", FIELD_OMIT),
+	FIELD_STR(T, 5, task, "TaskID", FIELD_OMIT),
+	FIELD_BOOL(T, 6, automatic, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(update_status, update_status_fields, TABLE_REST(update_status));

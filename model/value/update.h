@@ -34,9 +34,11 @@ const char *update_state_name(enum update_state state);
 /* The status of the latest update. It is absent if no task had to be replaced. */
 struct update_status {
 	enum update_state state;
+	bool automatic; /* a failure began the rollback; read it with rollback_is_automatic() */
 	int64_t started;
 	int64_t completed; /* 0 until it completes */
 	char *message;
+	char *task; /* the failed task that `message` names; read it with update_failed_task() */
 	struct table_rest *rest;
 };
 extern const struct table update_status_table;

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "model/value/labels.h"
 
+/* Managers recognise the warnings of every release by these beginnings. Do not reword them. */
 #define PREFIX "WARNING: "
 #define OPENING "These ports may be open to everyone, because published ports can bypass "
 #define BLOCKED "Clients cannot reach the HTTP proxy. "

@@ -13,6 +13,7 @@
 #include "model/proxy/route_change.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/status_codes.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
 #include "model/wire/publish_on.h"
@@ -292,10 +293,10 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 {
 	bool started = t->status.state == TASK_RUNNING ||
 		       (t->status.container && t->status.container->pid > 0);
-	bool awaits_readiness = strcmp(str_or_empty(t->status.message), TASK_AWAITS_READINESS) == 0;
+	enum task_wait wait = task_wait_of(&t->status);
 
 	if (!started || task_is_over(t) ||
-	    !(task_has_frontend(s, t) || t->status.unready || awaits_readiness))
+	    !(task_has_frontend(s, t) || t->status.unready || wait == TASK_WAIT_READINESS))
 		return NULL;
 	if (task_takes_traffic(s, t, n) && t->status.paused)
 		return "paused";
@@ -306,15 +307,10 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 	if (!n || n->status.state == NODE_DOWN)
 		return "node down";
 	if (t->status.unhealthy)
-		return strcmp(str_or_empty(t->status.message), TASK_RELEASING) == 0 ? TASK_RELEASING
-										    : "unhealthy";
+		return wait == TASK_WAIT_RELEASE ? task_wait_message(wait) : "unhealthy";
 	if (task_is_leaving(t) || n->description.withdrawn)
 		return "leaving the balancers";
 	if (t->status.state == TASK_RUNNING)
 		return t->status.unready ? TASK_UNREADY : "canary with weight 0";
-	if (awaits_readiness)
-		return TASK_AWAITS_READINESS;
-	return strcmp(str_or_empty(t->status.message), TASK_AWAITS_LISTENER) == 0
-		       ? TASK_AWAITS_LISTENER
-		       : TASK_AWAITS_HEALTH;
+	return task_wait_message(wait ? wait : TASK_WAIT_HEALTH);
 }

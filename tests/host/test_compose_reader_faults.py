@@ -77,6 +77,11 @@ def test_a_missing_reader_is_named(daemon):
     assert "cannot run shoal-compose" in daemon.refusal()
 
 
+def test_a_failed_reader_has_a_code(daemon):
+    daemon.replace_reader("exit 1")
+    assert daemon.send().getresponse().headers["X-Shoal-Error"] == "compose-reader"
+
+
 def test_the_client_deploys_in_steps_if_the_reader_fails(daemon, tmp_path):
     daemon.replace_reader("exit 1")
     (tmp_path / "stack.yml").write_text("services: {web: {image: web, scale: 0}}\n")

@@ -13,6 +13,7 @@ import documents
 import floors
 import libraft
 import manual
+import messages
 import pytests
 import sizes
 import suppressions
@@ -187,6 +188,15 @@ def test_banned_calls(tmp_path):
     for call in words.BANNED:
         write(tmp_path, "base/a.c", f"int x = {call}(y);\n")
         one(words.banned_calls(tmp_path), call)
+
+
+def test_a_message_is_not_compared_with_fixed_words(tmp_path):
+    write(tmp_path, "model/swarm/status_codes.c", 'int x = str_same(s->message, "waiting");\n')
+    for test in ('strstr(err_text(&e), "page not found")', 'strstr(e->msg, NOT_FOUND)',
+                 'strcmp(str_or_empty(t->status.message),\n\tTASK_WAITS)',
+                 'str_has_prefix(str_or_empty(r->prune.error), POSTPONED)'):
+        write(tmp_path, "cli/a.c", f'int x = strcmp(e->msg, last.msg) + strcmp(name, "self");\nint y = {test};\n')
+        one(messages.compared_messages(tmp_path), "a.c:2", "tests the words of a message")
 
 
 def test_only_the_spawn_helper_starts_programs(tmp_path):

@@ -19,13 +19,20 @@ const storage = direct ? sessionStorage : localStorage;
 export const timeout = Reflect.get(AbortSignal, "timeout").bind(AbortSignal); // TypeScript 4.8 does not know it
 
 export class ApiError extends Error {
-  /** @param {number} status 0 if there was no response. @param {string} message @param {any} [body] */
-  constructor(status, message, body = {}) {
+  /** @param {number} status 0 if there was no response. @param {string} message @param {any} [body] @param {string} [code] */
+  constructor(status, message, body = {}, code = "") {
     super(message);
     this.status = status;
     this.body = body;
+    this.code = code;
   }
 }
+
+/**
+ * Returns the code for an error of a release that sends none. Never reword these phrases.
+ * @param {string} message
+ */
+const releasedCode = message => /out of sequence|new plan/.test(message) ? "outdated" : "";
 
 /** @param {string} credential An empty one signs out. */
 export function setCredential(credential) {
@@ -61,7 +68,8 @@ export async function request(method, path, { body, headers: extra, signal = tim
     .catch(() => { throw new ApiError(0, "The daemon does not respond."); });
   if (response.ok) return response;
   const failure = await response.json().catch(() => ({ message: response.statusText }));
-  throw new ApiError(response.status, failure.message, failure);
+  const code = response.headers.get("X-Shoal-Error") ?? releasedCode(failure.message);
+  throw new ApiError(response.status, failure.message, failure, code);
 }
 
 /** @param {string} path @param {AbortSignal} [signal] @returns {Promise<any>} */

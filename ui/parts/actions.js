@@ -13,7 +13,7 @@ const ATTEMPTS = 5;
 /** @param {string} content */
 const text = content => h("p", null, content);
 /** @param {unknown} error */
-const isOutdated = error => error instanceof ApiError && /out of sequence|new plan/.test(error.message);
+const isOutdated = error => error instanceof ApiError && error.code === "outdated";
 
 /** @param {string} path @param {unknown} spec @returns {Promise<Question | void>} */
 export async function write(path, spec) {

@@ -6,6 +6,7 @@
 
 #include "manager/controller/allocator/allocator.h"
 #include "model/problem/reason.h"
+#include "model/swarm/status_codes.h"
 
 #define PENDING_MESSAGE "pending task scheduling"
 
@@ -110,8 +111,9 @@ static bool awaits_old_address(const struct store *s, const struct task *partial
 
 /* Records in the task's status why it is blocked. It is retried when something is freed. */
 static void task_wait(struct controller_allocator *c, struct controller_step *step,
-		      const struct task *t, const char *message, const char *why)
+		      const struct task *t, bool inherits, const char *why)
 {
+	enum task_wait wait = inherits ? TASK_WAIT_ADDRESS : task_wait_of(&t->status);
 	struct task *edit;
 
 	if (t->status.err && strcmp(t->status.err, why) == 0) {
@@ -119,7 +121,9 @@ static void task_wait(struct controller_allocator *c, struct controller_step *st
 		return;
 	}
 	decision_log(step, &t->o, "is waiting: %s", why);
-	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, message, why);
+	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW,
+				      wait ? task_wait_message(wait) : t->status.message, why);
+	edit->status.wait = wait;
 	str_set(&edit->status.reason, REASON_NETWORK);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
@@ -159,7 +163,7 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 	if (rc == -EBUSY)
 		(void)idset_add(&c->waiting, id);
 	else if (rc != -EAGAIN)
-		task_wait(c, step, t, inherits ? TASK_AWAITS_ADDRESS : t->status.message, e.msg);
+		task_wait(c, step, t, inherits, e.msg);
 	return rc == -EAGAIN;
 }
 

@@ -63,7 +63,7 @@ static struct runner_state state_of(const struct sim_container *c)
 		.exists = true,
 		.running = c->running && !(c->stopping && flaw == FLAW_EARLY_STOP),
 		.started = c->started,
-		.starting = probed && !c->was_ready ? TASK_AWAITS_READINESS : NULL,
+		.starting = probed && !c->was_ready ? TASK_WAIT_READINESS : TASK_WAIT_NONE,
 		.unready = probed && c->was_ready && !c->ready,
 		.container = c->id,
 		.pid = c->running,

@@ -80,6 +80,7 @@ static void begin_with_health(void)
 	sandbox(ONE)->starting = true;
 	answer(FAKE_START, 0);
 	assert_int_equal(last()->state, TASK_STARTING);
+	assert_int_equal(last()->wait, TASK_WAIT_HEALTH);
 	assert_int_equal(last()->container->pid, 42);
 	assert_int_equal(fake.n_ops, 0);
 }
@@ -90,6 +91,7 @@ static void a_task_runs_once_it_is_healthy(void **state)
 	begin_with_health();
 	health_changes(ONE, false);
 	assert_int_equal(last()->state, TASK_RUNNING);
+	assert_int_equal(last()->wait, TASK_WAIT_NONE);
 	assert_false(last()->unhealthy);
 	/* A healthy task that becomes unhealthy is stopped and fails. */
 	health_changes(ONE, true);
@@ -99,6 +101,38 @@ static void a_task_runs_once_it_is_healthy(void **state)
 	assert_int_equal(last()->state, TASK_FAILED);
 	assert_string_equal(last()->err, "task: non-zero exit (143): unhealthy container");
 	assert_int_equal(fake.n_ops, 0);
+}
+
+static void exit_expect(enum exit_cause cause, enum task_state end, const char *reason,
+			const char *err)
+{
+	worker_connected(worker, true);
+	assign(ONE, TASK_RUNNING, true);
+	answer(FAKE_PREPARE, 0);
+	answer(FAKE_START, 0);
+	sandbox(ONE)->cause = cause;
+	exits(ONE, 137);
+	assert_int_equal(last()->state, end);
+	assert_string_equal(last()->reason, reason);
+	assert_string_equal(last()->err, err);
+}
+
+static void a_host_shutdown_is_no_failure_whatever_its_message(void **state)
+{
+	exit_expect(EXIT_CAUSE_HOST_SHUTDOWN, TASK_SHUTDOWN, "host-restart",
+		    "other words (exit status 137)");
+}
+
+static void a_host_crash_is_known_whatever_its_message(void **state)
+{
+	exit_expect(EXIT_CAUSE_HOST_CRASH, TASK_FAILED, "host-restart",
+		    "other words (exit status 137)");
+}
+
+static void a_lack_of_memory_is_known_whatever_its_message(void **state)
+{
+	exit_expect(EXIT_CAUSE_OUT_OF_MEMORY, TASK_FAILED, "out-of-memory",
+		    "task: non-zero exit (137): other words");
 }
 
 static void one_that_never_is_healthy_has_failed(void **state)
@@ -445,6 +479,9 @@ int main(void)
 		WORKER_TEST(one_that_has_ended_does_not_run_again),
 		WORKER_TEST(a_task_runs_once_it_is_healthy),
 		WORKER_TEST(one_that_never_is_healthy_has_failed),
+		WORKER_TEST(a_host_shutdown_is_no_failure_whatever_its_message),
+		WORKER_TEST(a_host_crash_is_known_whatever_its_message),
+		WORKER_TEST(a_lack_of_memory_is_known_whatever_its_message),
 		WORKER_TEST(an_exit_while_health_is_awaited),
 		WORKER_TEST(health_is_awaited_over_a_restart),
 		WORKER_TEST(an_unhealthy_one_is_shut_down_when_it_is_not_wanted),

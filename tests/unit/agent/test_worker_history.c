@@ -165,7 +165,8 @@ static void a_task_takes_no_traffic_from_its_exit_until_its_restart(void **state
 	begin_release();
 	assert_int_equal(last()->state, TASK_RUNNING);
 	assert_true(last()->unhealthy);
-	assert_string_equal(last()->message, TASK_RELEASING);
+	assert_string_equal(last()->message, "releasing its volumes");
+	assert_int_equal(last()->wait, TASK_WAIT_RELEASE);
 	assert_int_equal(fake.n_ops, 0);
 	crash_and_restart(7);
 	assert_false(last()->unhealthy);

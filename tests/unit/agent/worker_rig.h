@@ -26,6 +26,7 @@ struct fake_box {
 	int64_t finished_ns;
 	bool exists, running, started, starting, unhealthy, releasing;
 	int exit_code;
+	enum exit_cause cause; /* reported with a message that no release has used */
 };
 
 /* A pending operation. */
@@ -125,13 +126,15 @@ static inline struct runner_state box_state(const struct fake_box *b)
 	return (struct runner_state){.exists = b->exists,
 				     .running = b->running,
 				     .started = b->started,
-				     .starting = b->starting ? TASK_AWAITS_HEALTH : NULL,
+				     .starting = b->starting ? TASK_WAIT_HEALTH : TASK_WAIT_NONE,
 				     .unhealthy = b->unhealthy,
 				     .releasing = b->running && b->releasing,
 				     .container = b->exists ? b->id : NULL,
 				     .finished_ns = b->finished_ns,
 				     .pid = b->running ? 42 : 0,
-				     .exit_code = b->exit_code};
+				     .exit_code = b->exit_code,
+				     .error = b->cause ? "other words" : NULL,
+				     .cause = b->cause};
 }
 
 static inline void fake_inspect(void *arg, const char *task, struct runner_state *ret)

@@ -118,6 +118,8 @@ static void routes_and_variables(void **state)
 	want("GET /services/a/b", 404, "{\"message\":\"page not found\"}\n");
 	want("GET /services/", 404, "{\"message\":\"page not found\"}\n");
 	want("GET /nothing", 404, "{\"message\":\"page not found\"}\n");
+	want("GET /nothing", 404, "X-Shoal-Error: no-route\r\n");
+	want("POST /services/x/update", 409, "X-Shoal-Error: outdated\r\n");
 	want("PUT /images/json", 404, "{\"message\":\"page not found\"}\n");
 	want("GET /v1.30/services/x", 204, "");
 	want("POST /containers/x/pause", 501, "ContainerPause");

@@ -396,6 +396,7 @@ static void an_outage_is_waited_for_until_its_limit(void **state)
 	since -= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC;
 	assert_false(progress_outage_wait(&c, &since, e.code, &e));
 	since = clock_mono_ns();
+	c.failed_status = 404;
 	(void)err_set(&e, -ENOENT, "Error response from daemon: service web not found");
 	assert_false(progress_outage_wait(&c, &since, e.code, &e));
 }

@@ -166,8 +166,7 @@ static inline size_t tasks_in_flight(const struct store *s, const struct service
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
 		     !t->update->failed && task_is_live(t) && !task_is_canary(t) &&
 		     !(t->update->of &&
-		       (t->status.state >= TASK_READY ||
-			strcmp(str_or_empty(t->status.message), TASK_AWAITS_ADDRESS) == 0));
+		       (t->status.state >= TASK_READY || t->status.wait == TASK_WAIT_ADDRESS));
 	return n;
 }
 

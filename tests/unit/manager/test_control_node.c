@@ -118,6 +118,7 @@ static void a_node_that_leaves_is_down_and_its_tasks_are_nobodys(void **state)
 	assert_ok(ask(s, &left, NULL), &last);
 	assert_int_equal(store_node(s, "self")->status.state, NODE_DOWN);
 	assert_string_equal(store_node(s, "self")->status.message, "the node has left the swarm");
+	assert_int_not_equal(store_node(s, "self")->status.code, 0);
 	assert_null(store_node(s, "self")->description.tunnel);
 	assert_int_equal(store_task(s, "run")->status.state, TASK_ORPHANED);
 	assert_string_equal(store_task(s, "run")->status.message, "the node has left the swarm");

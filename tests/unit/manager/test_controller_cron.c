@@ -4,6 +4,7 @@
  * Each scheduled time starts one iteration, even across leader changes. Labels control missed and
  * overlapping runs, and the service records each decision.
  */
+#include "model/swarm/status_codes.h"
 #include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
@@ -162,6 +163,7 @@ static void overlap_is_forbidden_by_default(void **state)
 	service_add(c, job(c, "*/10 * * * *", NULL));
 	controllers_pass(c, 25 * MINUTE);
 	assert_string_equal(status(c)->schedule->decision, "skipped: iteration 0 is not complete");
+	assert_int_equal(status(c)->schedule->code & UINT8_MAX, SCHEDULE_SKIP_OVERLAP);
 	/* One of two completions does not complete the job. */
 	task_report(c, task_in(c, "job", 0), TASK_COMPLETE);
 	controllers_pass(c, 10 * MINUTE);

@@ -287,6 +287,7 @@ static void a_paused_update_goes_on_with_the_next(void **state)
 	service_force(c, "web");
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_PAUSED, "update paused due to failure or early termination of task");
+	assert_non_null(store_service(c->store, "web")->update_status->task);
 	assert_int_equal(count_bad(c, false), 3);
 	c->fate = NULL;
 	controllers_pass(c, 60 * NS_PER_SEC);

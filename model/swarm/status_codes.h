@@ -1,0 +1,42 @@
+/*
+ * The codes that are stored beside status messages.
+ *
+ * A message is written for users and may be reworded, so decisions depend on the code beside it.
+ * Releases up to feature level 8 store only the message. Their daemons also write back the fields
+ * that they do not know, so they can replace a message and leave its code behind. The functions
+ * here return the right code in all of these cases, and nothing else reads the stored codes.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+#include "model/swarm/task.h"
+
+struct job_schedule;
+struct node_status;
+
+/* Returns what a task waits for. */
+enum task_wait task_wait_of(const struct task_status *s);
+/* Returns why a container exited. */
+enum exit_cause exit_cause_of(const struct task_exit *x);
+
+/* Marks a node as down because it has left the swarm. */
+void node_left_set(struct node_status *s, const char *message);
+/* Returns whether the node is down because it has left the swarm. */
+bool node_has_left(const struct node_status *s);
+
+/* Why the latest decision of a job's schedule started no run. These numbers are stored. */
+enum schedule_skip {
+	SCHEDULE_SKIP_NONE,
+	SCHEDULE_SKIP_MISSED,  /* no manager was available, or the schedule cannot be used */
+	SCHEDULE_SKIP_OVERLAP, /* the previous run was not complete */
+};
+/* Records the decision to skip a run. Any other decision only replaces `s->decision`. */
+void schedule_skip_set(struct job_schedule *s, enum schedule_skip skip, const char *decision);
+/* Returns why the latest decision skipped a run. */
+enum schedule_skip schedule_skip_of(const struct job_schedule *s);
+
+/* Returns the ID of the task that paused or undid an update, or NULL. The caller frees it. */
+char *update_failed_task(const struct update_status *u);
+/* Returns whether a rollback is in progress that a failure began, and not a user. */
+bool rollback_is_automatic(const struct update_status *u);
