@@ -303,13 +303,13 @@ static enum rollback_target rollback_target_choose(const struct service *s,
 						   const struct service_spec *spec,
 						   enum change_class change)
 {
-	bool same_tasks = tasks_are_equal(&s->spec, spec);
-	bool update_continues = same_tasks && s->previous_spec && update_is_open(s->update_status);
+	bool update_continues = s->previous_spec && update_is_open(s->update_status) &&
+				tasks_are_equal(&s->spec, spec);
 
 	if (change == CHANGE_CANARIES_BESIDE_GOOD)
 		return ROLLBACK_TO_LAST_GOOD;
 	if (change_continues_canaries(s, spec))
-		return same_tasks ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
+		return tasks_are_equal(&s->spec, spec) ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
 	if (update_continues || route_has_failed(s))
 		return change_only_scales(s, spec) ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
 	return table_equal(&service_spec_table, &s->spec, spec) ? ROLLBACK_UNCHANGED
