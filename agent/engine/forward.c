@@ -64,6 +64,7 @@ static void port_finish(struct task_port *t, const struct err *e)
 
 /* ---- Relaying ---- */
 
+/* Records a socket error. The clients of every release recognise it by the word "broke". */
 static void port_error_note(struct task_port *t)
 {
 	if (!t->job.status)

@@ -186,6 +186,8 @@ static void run_resume(struct update_step *s)
 		d->state = DEPLOYMENT_PROGRESSING;
 	}
 	deployment_progress(d, 0, s->step->now_ns);
+	svc->update_status->automatic = false; /* the new message names no cause */
+	str_set(&svc->update_status->task, NULL);
 	if (svc->update_status->state == UPDATE_ROLLBACK_PAUSED)
 		update_status_set(s, UPDATE_ROLLBACK_STARTED, "rollback resumed");
 	else

@@ -35,6 +35,7 @@ static const char *const released_exits[] = {
 #define RELEASED_SKIP_OVERLAP "skipped: iteration "
 #define RELEASED_FAILED_TASK "termination of task "
 #define RELEASED_ROLLBACK "update rolled back"
+#define RELEASED_ROLLBACK_RESUMED "rollback resumed"
 
 /* ---- Tasks ---- */
 
@@ -136,6 +137,10 @@ char *update_failed_task(const struct update_status *u)
 
 bool rollback_is_automatic(const struct update_status *u)
 {
+	const char *message = str_or_empty(u->message);
+
+	/* An older leader leaves the flag behind when it resumes a paused rollback. */
 	return u->state == UPDATE_ROLLBACK_STARTED &&
-	       (u->automatic || str_has_prefix(str_or_empty(u->message), RELEASED_ROLLBACK));
+	       !str_has_prefix(message, RELEASED_ROLLBACK_RESUMED) &&
+	       (u->automatic || str_has_prefix(message, RELEASED_ROLLBACK));
 }

@@ -38,5 +38,5 @@ enum schedule_skip schedule_skip_of(const struct job_schedule *s);
 
 /* Returns the ID of the task that paused or undid an update, or NULL. The caller frees it. */
 char *update_failed_task(const struct update_status *u);
-/* Returns whether a rollback is in progress that a failure began, and not a user. */
+/* Returns whether a failure began the rollback in progress, and it has not paused since. */
 bool rollback_is_automatic(const struct update_status *u);

@@ -374,6 +374,30 @@ static void a_paused_rollback_resumes(void **state)
 	assert_serving("flaky", 2);
 }
 
+/* Works like flaky(), but only for the tasks that the rollback itself monitors. */
+static enum task_state flaky_if_monitored(struct controllers *unused, const struct task *t)
+{
+	return t->update ? flaky(c, t) : by_image(c, t);
+}
+
+static void a_resumed_automatic_rollback_completes_without_a_cause(void **state)
+{
+	struct service *s = web_make(2, "rollback", "stop-first");
+
+	str_set(&s->spec.task.container->image, "flaky");
+	create(s);
+	c->fate = flaky_if_monitored;
+	failures = 1;
+	submit(edit("web", "v2"));
+	pass(SECOND);
+	crash("v2");
+	assert_update("web", ROLLBACK_PAUSED);
+	pass(MINUTE);
+	assert_update("web", ROLLBACK_COMPLETED);
+	assert_string_equal(named("web")->update_status->message, "rollback completed");
+	assert_null(named("web")->update_status->task);
+}
+
 static void a_lost_node_and_added_replicas_do_not_keep_an_update_paused(void **state)
 {
 	create(web_make(2, "pause", "stop-first"));
@@ -629,6 +653,7 @@ int main(void)
 		CASE(start_first_does_not_retry_beyond_the_limit_when_the_old_task_exits),
 		CASE(a_global_update_resumes_on_a_node_that_only_the_new_version_allows),
 		CASE(a_paused_rollback_resumes),
+		CASE(a_resumed_automatic_rollback_completes_without_a_cause),
 		CASE(a_lost_node_and_added_replicas_do_not_keep_an_update_paused),
 		CASE(a_dependent_resumes_with_its_dependency),
 		CASE(a_dependent_stays_paused_if_its_dependency_gets_another_version),

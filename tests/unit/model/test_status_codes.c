@@ -159,6 +159,9 @@ static void a_rollback_is_automatic_by_its_flag_or_its_released_message(void **s
 	u = (struct update_status){.state = UPDATE_ROLLBACK_STARTED,
 				   .message = TEXT("update rolled back due to server errors")};
 	assert_true(rollback_is_automatic(&u));
+	u.automatic = true;
+	u.message = TEXT("rollback resumed; waiting: for a node"); /* by an older leader */
+	assert_false(rollback_is_automatic(&u));
 }
 
 /* These reach other nodes without a code, and the nodes of every release match them. */
