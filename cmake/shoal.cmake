@@ -63,11 +63,21 @@ if(NOT SHOAL_TESTS OR NOT CMAKE_C_COMPILER_ID STREQUAL GNU)
 	set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
 endif()
 
-# By default ccache preprocesses a file once more on a miss, and caches nothing that uses
-# precompiled headers.
 if(CMAKE_C_COMPILER_LAUNCHER MATCHES "(^|/)ccache$")
-	list(PREPEND CMAKE_C_COMPILER_LAUNCHER env CCACHE_DEPEND=1 CCACHE_INODECACHE=1
-		CCACHE_SLOPPINESS=pch_defines,time_macros)
+	# By default ccache caches nothing that uses precompiled headers.
+	set(settings CCACHE_INODECACHE=1 CCACHE_SLOPPINESS=pch_defines,time_macros)
+	# Clones share an object if neither it nor its command contains the clone's path. Coverage maps
+	# always contain it, so they would name the sources of another clone.
+	if(NOT SHOAL_COVERAGE AND NOT SHOAL_FUZZ)
+		list(APPEND settings CCACHE_BASEDIR=${PROJECT_SOURCE_DIR})
+		add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
+	endif()
+	# The depend mode saves a run of the preprocessor on a miss. It passes absolute paths to the
+	# compiler, and gcc 12 does not apply the prefix map to those in the sanitizers' messages.
+	if(NOT SHOAL_SANITIZE)
+		list(APPEND settings CCACHE_DEPEND=1)
+	endif()
+	list(PREPEND CMAKE_C_COMPILER_LAUNCHER env ${settings})
 endif()
 
 function(shoal_precompile target)
@@ -144,8 +154,6 @@ function(shoal_tests folder)
 		add_executable(${target} ${source})
 		target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}
 			${PROJECT_SOURCE_DIR}/tests)
-		target_compile_definitions(${target} PRIVATE
-			TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}/${folder}")
 		target_compile_options(${target} PRIVATE ${SHOAL_TEST_OPTIONS})
 		target_precompile_headers(${target} REUSE_FROM test-headers)
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)

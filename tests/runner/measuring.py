@@ -63,7 +63,7 @@ def add_mutants(plan):
     for target in ("test-programs", plan.unit_target):
         build = plan.add(MUTANTS, f"build-mutants: {target}",
                          [mutants.SOURCE / "deploy/build", "--tests", "--cc", "gcc", "--target", target],
-                         env={**env, "CCACHE_BASEDIR": str(mutants.SOURCE)}, needs=(build,), load=COMPUTES)
+                         env=env, needs=(build,), load=COMPUTES)
     for listing in add_tests(plan, MUTANTS, mutants.BUILD, build):
         listing.then = record_all(listing.then)
     for number in range(1, mutations.PER_AREA * len(areas.AREAS) + 1):

@@ -83,6 +83,14 @@ foreach(folder limits mocked)
 		shoal_wrap(unit_${folder}_${name} ${source})
 	endforeach()
 endforeach()
+# Only the tests that need their directory get it, because clones cannot share an object that has it.
+file(GLOB mocked RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} mocked/test_*.c)
+foreach(source cli/test_build_solve.c model/test_api_fields.c model/test_compose.c model/test_tables.c
+		${mocked})
+	get_filename_component(directory ${source} DIRECTORY)
+	set_property(SOURCE ${source} APPEND PROPERTY
+		COMPILE_DEFINITIONS TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}/${directory}")
+endforeach()
 if(TARGET unit_limits_test_host_shutdown)
 	target_sources(unit_limits_test_host_shutdown PRIVATE ${PROJECT_SOURCE_DIR}/main/daemon_shutdown.c)
 endif()
