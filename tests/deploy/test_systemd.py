@@ -103,7 +103,7 @@ def test_a_reboot_stops_the_containers_in_order_while_the_network_is_up(site):
 @pytest.mark.parametrize("layout", ["v2", pytest.param("hybrid", marks=slow)])
 def test_nothing_that_is_done_to_the_daemon_ends_a_container(site, layout):
     if layout == "hybrid" and len(systemdlib.cgroup_mounts()) == 1:
-        pytest.skip("needs cgroup v1")
+        pytest.skip("needs a host with hybrid cgroups")
     server = site.server(hybrid=layout == "hybrid")
     server.sh(f"shoal swarm init --advertise-addr {server.address}; shoal proxy enable")
     container_start(server, "plain", options="")

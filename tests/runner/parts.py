@@ -255,4 +255,6 @@ def package_groups(names, full):
     groups = {"unit"}
     for name in names:
         groups.update(PACKAGE_GROUPS.get(name) or PACKAGE_GROUPS.get(name.partition(":")[0], ()))
+    if full and "meta" in names:  # Its slow tests build a fuzzer.
+        groups.add("clang")
     return sorted(groups if full else groups - {"slow"})
