@@ -233,8 +233,8 @@ active proctype leader()
 		lease_end() }
 #endif
 #endif
-	/* The label is removed, or the quorum would need one of the nodes. */
-	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease && !restored -> lease_end() }
+	/* Any decision of standby_step(), such as another standby. */
+	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease && MAY_END -> lease_end() }
 	/* One writer depends neither on `lapsed` nor on the node's state. The latter is left out. */
 #ifdef UNHELD_FAILOVER
 	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease ->

@@ -22,13 +22,14 @@
 
 struct controller_volumes {
 	struct controller controller;
-	struct idset dirty;  /* IDs of slot data, which need not exist yet */
-	struct idset excess; /* those that LIMIT_DATA_SLOTS has kept from being created */
-	bool all;            /* a node, a quota or the repository has changed */
-	struct idset held;   /* those whose operation waits for tasks to stop */
-	struct idset hosts;  /* nodes that have had a standby */
-	struct idset loaded; /* those of them whose tasks have changed since `recheck_ns` */
-	int64_t recheck_ns;  /* when their standbys may be examined next */
+	struct idset dirty;    /* IDs of slot data, which need not exist yet */
+	struct idset excess;   /* those that LIMIT_DATA_SLOTS has kept from being created */
+	bool all;              /* a node, a quota or the repository has changed */
+	struct idset held;     /* those whose operation waits for tasks to stop */
+	struct idset hosts;    /* nodes that have had a standby */
+	struct idset loaded;   /* those of them whose tasks have changed since `recheck_ns` */
+	int64_t recheck_ns;    /* when their standbys may be examined next */
+	int64_t first_step_ns; /* 0 before the first step */
 	struct wakes wakes;
 };
 
@@ -265,6 +266,7 @@ static void volumes_slot_step(struct controller_volumes *c, struct controller_st
 	struct slot_step x = {.step = step,
 			      .store = step->store,
 			      .svc = store_service(step->store, service),
+			      .first_step_ns = c->first_step_ns,
 			      .wake_ns = INT64_MAX};
 	bool needed;
 
@@ -317,6 +319,8 @@ static int64_t volumes_step(struct controller *controller, struct controller_ste
 	const struct object *o;
 	struct store_walk w;
 
+	if (!c->first_step_ns)
+		c->first_step_ns = step->now_ns;
 	if (c->all)
 		for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (o = store_walk_next(&w));)
 			(void)idset_add(&c->dirty, o->id);

@@ -18,6 +18,7 @@ struct slot_step {
 	const struct service *svc; /* NULL if it was removed */
 	struct slot_data *d;       /* a copy to edit, which is stored if it then differs */
 	struct slot_set group;     /* empty if the service was removed */
+	int64_t first_step_ns;     /* when this leader's controller began to work */
 	int64_t wake_ns;           /* when to examine the slot again even without events */
 };
 
@@ -31,8 +32,12 @@ bool slot_step_reached(struct slot_step *x, int64_t at_ns);
 bool slot_step_elapsed(struct slot_step *x, int64_t since_ns, int64_t seconds);
 /* Returns whether the node was removed, or has been down for `seconds`. */
 bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds);
-/* Returns whether the slot has an unconfirmed lease, which no controller may end. */
-bool slot_lease_is_unconfirmed(const struct slot_step *x);
+/*
+ * Returns whether the lease of `d` is unconfirmed (dispatcher_lease_is_unconfirmed()), and no
+ * operator has given it up by removing the standby's node, the service, its labels or the binding.
+ * standby_step() and operation_step() then make no decision that would end it.
+ */
+bool slot_lease_must_stay(const struct slot_step *x, const struct slot_data *d);
 /* Like slot_target_check(), and checks that the scheduler would place the task there now. */
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e);
 

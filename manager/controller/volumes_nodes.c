@@ -8,6 +8,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/volume_orders.h"
 #include "model/swarm/grant.h"
+#include "model/value/labels.h"
 
 char *slot_step_id(const struct slot_step *x, const char *prefix)
 {
@@ -39,12 +40,19 @@ bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds)
 	return !seconds || slot_step_elapsed(x, n->o.updated, seconds);
 }
 
-bool slot_lease_is_unconfirmed(const struct slot_step *x)
+bool slot_lease_must_stay(const struct slot_step *x, const struct slot_data *d)
 {
 	const struct controller_step *step = x->step;
+	const struct service *svc;
 
-	return x->d->standby && x->d->standby->lease.id && step->lease_is_unconfirmed &&
-	       step->lease_is_unconfirmed(step->lease_is_unconfirmed_arg, x->d->o.id);
+	if (!d->standby || !d->standby->lease.id || !step->lease_is_unconfirmed ||
+	    !step->lease_is_unconfirmed(step->lease_is_unconfirmed_arg, d->o.id))
+		return false;
+	svc = store_service(x->store, d->service);
+	return svc && !svc->pending_delete && strmap_get(&svc->spec.labels, STANDBY_LABEL) &&
+	       label_is(&svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto") &&
+	       str_same(d->node, sticky_node(svc->sticky, d->slot)) &&
+	       store_node(x->store, str_or_empty(d->standby->node));
 }
 
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e)

@@ -43,6 +43,13 @@ static bool uses_standby(const struct slot_step *x, const struct slot_operation 
 	return x->d->standby && op->copy && str_same(op->copy, x->d->standby->copy);
 }
 
+/* Returns whether operation_fail() would end the slot's lease, if it has one. */
+static bool failure_ends_lease(const struct slot_step *x, const struct slot_operation *op)
+{
+	return operation_revokes_lease(op) ||
+	       (op->phase == OPERATION_INSTALLING && uses_standby(x, op));
+}
+
 static void operation_fail(struct slot_step *x, struct slot_operation *op)
 {
 	/* A node that reports a failed installation has changed nothing. */
@@ -184,12 +191,8 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 	    slot_node_is_lost(x, op->from, lapsed ? 0 : patience))
 		return err_set(e, -EHOSTDOWN, "node %.64s went down",
 			       node_id_name(x->store, op->from));
-	/*
-	 * Giving up a failover helps only if the task can then run on its own node. It also ends
-	 * the lease, although the operation may have succeeded after this state was copied.
-	 */
+	/* Giving up a failover helps only if the task can then run on its own node. */
 	if (op->to && slot_node_is_lost(x, op->to, patience) &&
-	    !(operation_revokes_lease(op) && slot_lease_is_unconfirmed(x)) &&
 	    (op->kind != OPERATION_FAILOVER || node_id_is_ready(x->store, op->from)))
 		return err_set(e, -EHOSTDOWN, "node %.64s is down", node_id_name(x->store, op->to));
 	if (op->snapshot && copying && !store_repository(x->store))
@@ -316,6 +319,8 @@ void operation_step(struct slot_step *x, struct slot_operation *op)
 {
 	struct err e = ERR_INIT;
 	bool reported = op->error != NULL;
+	/* The operation may have succeeded after this state was copied. */
+	bool must_continue = failure_ends_lease(x, op) && slot_lease_must_stay(x, x->d);
 
 	/*
 	 * A task may have been assigned just before the restore, and bound the slot only then. A
@@ -326,7 +331,8 @@ void operation_step(struct slot_step *x, struct slot_operation *op)
 		str_set(&op->from, sticky_node(x->svc->sticky, x->d->slot));
 		str_set(&x->d->node, op->from);
 	}
-	if (!reported && operation_check(x, op, &e) == 0 && operation_advance(x, op, &e) == 0)
+	if (!reported && (operation_check(x, op, &e) == 0 || must_continue) &&
+	    operation_advance(x, op, &e) == 0)
 		return;
 	if (!reported) {
 		op->error = xstrdup(err_text(&e));

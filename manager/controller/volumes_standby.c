@@ -15,9 +15,11 @@
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
-#define SUCCESSOR_POLL_NS                                                      \
-	(5 * NS_PER_SEC) /* while a copy waits for the slot that takes it over \
-			  */
+/* While a copy waits for the slot that takes it over. */
+#define SUCCESSOR_POLL_NS (5 * NS_PER_SEC)
+
+#define CONFIRMATION_POLL_NS NS_PER_SEC /* a lease's confirmation is not an event of the store */
+#define CONFIRMATION_OVERDUE_S 15       /* after the manager's start; then it is a problem */
 
 /* Gives up the standby's node. Its copy stays usable until the next one is complete. */
 static void standby_release(struct slot_data *d)
@@ -132,13 +134,9 @@ static void standby_node_step(struct slot_step *x, struct slot_standby *s)
 		return;
 	if (n && s->taken && !slot_source_is_intact(x->store, x->d))
 		return;
-	/*
-	 * A new standby would end the lease, which is safe only if that binds nobody. The holder's
-	 * error shows this, unless it was stored in an old copy of the state.
-	 */
+	/* A lease that may bind its holder ends only with the holder's report of a failure. */
 	if (n && n->status.state == NODE_DOWN && s->lease.id &&
-	    (s->lease.state == WRITER_LEASE_HELD || !s->lease.error ||
-	     slot_lease_is_unconfirmed(x)))
+	    (s->lease.state == WRITER_LEASE_HELD || !s->lease.error))
 		return;
 	chosen = slot_target_choose(x, TARGET_STANDBY, &why);
 	if (chosen && !unsuitable &&
@@ -203,7 +201,7 @@ static bool standby_is_offered(const struct slot_step *x, const struct slot_data
 	if (!has_complete_copy(from) || slot_operation_of(from) || from->takeover != d->takeover ||
 	    !str_same(from->stack, d->stack) || !str_same(from->node, d->node) ||
 	    !node_knows_groups(x->store, d->node) ||
-	    !node_knows_groups(x->store, from->standby->node))
+	    !node_knows_groups(x->store, from->standby->node) || slot_lease_must_stay(x, from))
 		return false;
 	return svc && !svc->pending_delete
 		       ? slot_data_covers(d, from->service, from->slot) &&
@@ -272,11 +270,29 @@ static void standby_end_step(struct slot_step *x, const struct slot_ref *lead)
 	}
 }
 
+/* Waits for the standby to confirm the lease. The holder's next result replaces the error. */
+static void confirmation_await(struct slot_step *x, struct slot_standby *s)
+{
+	(void)slot_step_reached(x, x->step->now_ns + CONFIRMATION_POLL_NS);
+	if (!node_id_is_ready(x->store, x->d->node) ||
+	    !slot_step_elapsed(x, x->first_step_ns, CONFIRMATION_OVERDUE_S))
+		return;
+	free(s->lease.error);
+	s->lease.error = xasprintf(
+		"node %.64s has not confirmed the lease since the only manager started, which can "
+		"stop the task; start that node or read its log, or remove it if it is off",
+		node_id_name(x->store, s->node));
+}
+
 void standby_step(struct slot_step *x)
 {
 	const struct slot_ref *lead = slot_group_lead(x->store, &x->group);
 	struct slot_data *d = x->d;
 
+	if (slot_lease_must_stay(x, d)) {
+		confirmation_await(x, d->standby);
+		return;
+	}
 	if (lead != x->group.v) {
 		standby_end_step(x, lead);
 		return;

@@ -10,6 +10,7 @@
 #include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/maintenance.h"
@@ -177,6 +178,22 @@ static void failover_check(const struct slot_survey *x, const struct slot_operat
 			      taken, slot_view_node(x->v, op->from)));
 }
 
+/* The controller gives up such an installation at once, unless the lease is unconfirmed. */
+static void installation_check(const struct slot_survey *x, const struct slot_operation *op)
+{
+	const struct slot_standby *s = x->v->d.standby;
+	const struct node *to = op && op->to ? store_node(x->store, op->to) : NULL;
+
+	if (!to || to->status.state != NODE_DOWN || op->phase != OPERATION_INSTALLING || !s ||
+	    !s->lease.id || !str_same(s->node, op->to) || !node_id_is_ready(x->store, op->from))
+		return;
+	slot_report(
+		x, PROBLEM_FAILOVER_UNAVAILABLE, false, "waits for its standby",
+		xasprintf("Node %s is down, and may have finished the %s before the only manager "
+			  "started. Start that node, or remove it if it is off.",
+			  slot_view_node(x->v, op->to), operation_kind_names[op->kind]));
+}
+
 /* ---- Slots ---- */
 
 static void slot_check(void *arg, const struct slot_view *v)
@@ -187,6 +204,7 @@ static void slot_check(void *arg, const struct slot_view *v)
 	if (v->wanted) {
 		backup_check(x);
 		failover_check(x, v->d.operation);
+		installation_check(x, v->d.operation);
 	}
 	if (v->wanted && strmap_get(&x->svc->spec.labels, STANDBY_LABEL) && !slot_data_holds(&v->d))
 		standby_check(x);

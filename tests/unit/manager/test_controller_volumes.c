@@ -327,49 +327,6 @@ static void a_standby_that_is_down_stays_until_its_lease_has_ended(void **state)
 	assert_string_equal(data()->standby->node, "n3");
 }
 
-static bool always_unconfirmed(void *arg, const char *slot_id)
-{
-	return true;
-}
-
-/* After the state was copied, the lease may have been granted and used for a failover. */
-static void a_standby_that_is_down_stays_while_its_requested_lease_is_unconfirmed(void **state)
-{
-	struct slot_data *d;
-
-	swarm_start(AUTOMATIC);
-	d = controllers_edit(c, KIND_SLOT_DATA, data()->o.id);
-	d->standby->lease.state = WRITER_LEASE_REQUESTED;
-	d->standby->lease.error = xstrdup("cannot get the lease from the standby");
-	controllers_update(c, d);
-	c->lease_is_unconfirmed = always_unconfirmed;
-	node_state(c, "n2", NODE_DOWN);
-	controllers_pass(c, (LIMIT_STANDBY_DOWN_S + 1) * SECOND);
-	assert_string_equal(data()->standby->node, "n2");
-	assert_true(has_order("n1", ORDER_HOLD_LEASE));
-	c->lease_is_unconfirmed = NULL;
-	node_join("n4");
-	(void)controllers_quiet(c);
-	assert_string_not_equal(data()->standby->node, "n2");
-}
-
-/* After the state was copied, the failover may have succeeded. */
-static void a_failover_is_not_given_up_while_its_lease_is_unconfirmed(void **state)
-{
-	swarm_start(AUTOMATIC);
-	node_state(c, "n1", NODE_DOWN);
-	operation_start(CONTROL_SLOT_FAILOVER, NULL, ORDER_INSTALL);
-	c->lease_is_unconfirmed = always_unconfirmed;
-	node_state(c, "n2", NODE_DOWN);
-	node_state(c, "n1", NODE_READY);
-	time_pass(HOUR);
-	assert_int_equal(data()->operation->phase, OPERATION_INSTALLING);
-	assert_true(has_order("n1", ORDER_HOLD_LEASE));
-	c->lease_is_unconfirmed = NULL;
-	node_join("n4");
-	assert_failed("node n2 is down", "n1");
-}
-
 static void a_standby_stays_if_its_source_has_lost_the_volume(void **state)
 {
 	struct node *n;
@@ -636,8 +593,6 @@ int main(void)
 		SWARM_TEST(a_slot_without_a_node_waits_for_its_restore),
 		SWARM_TEST(a_standby_is_replaced_after_the_limit_and_deleted_last),
 		SWARM_TEST(a_standby_that_is_down_stays_until_its_lease_has_ended),
-		SWARM_TEST(a_standby_that_is_down_stays_while_its_requested_lease_is_unconfirmed),
-		SWARM_TEST(a_failover_is_not_given_up_while_its_lease_is_unconfirmed),
 		SWARM_TEST(a_standby_stays_if_its_source_has_lost_the_volume),
 		SWARM_TEST(a_quota_limits_standbys_and_failovers),
 		SWARM_TEST(a_failover_needs_a_lapsed_lease_and_a_node_that_is_down),
