@@ -17,6 +17,13 @@ def errors(slot):
     return " ".join(t["Status"].get("Err", "") for t in slot.swarm.get("m1", "/tasks") or [])
 
 
+def standby_reconnect(slot):
+    """Ends the partition, and waits until w2 has noticed the old copy. Its log also covers the earlier tests."""
+    before = slot.swarm.log("w2").count("older than")
+    slot.swarm.tool("heal")
+    slot.wait("the standby notices", lambda: slot.swarm.log("w2").count("older than") > before)
+
+
 def test_a_node_without_its_orders_starts_no_task_until_it_has_the_lease_again(swarm):
     slot = LeasedSlot(swarm, "w1", "w2")
     swarm.tool("kill", "m1", "w2")
@@ -61,6 +68,7 @@ def test_a_restarted_only_manager_keeps_the_lease_of_a_lost_standby_until_told(s
     swarm.tool("start", "m1")
     slot.wait("the task is killed", lambda: not alive())
     writes = slot.writes("w1")
+    slot.wait("a problem says why", lambda: "w2 has not confirmed the lease" in str(swarm.get("m1", "/problems")))
     slot.label("shoal.standby.failover", "manual")
     slot.wait("the task writes again", lambda: slot.writes("w1") != writes)
 
@@ -68,7 +76,7 @@ def test_a_restarted_only_manager_keeps_the_lease_of_a_lost_standby_until_told(s
 def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
     slot = LeasedSlot(swarm, "w1", "w2")
     slot.set_availability("pause", "m1")
-    state, copy = swarm.dir / "m1/data/swarm", swarm.base / "copy"
+    state, copy = swarm.dir / "m1/data/swarm", swarm.base / f"copy-{slot.name}"
     swarm.tool("stop", "m1")
     shutil.copytree(state, copy, symlinks=True)
     swarm.tool("start", "m1")
@@ -81,8 +89,7 @@ def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
     swarm.tool("start", "m1", "w1")
     assert_stays("only the new task writes", lambda: slot.writes("w1") == writes, 12)
 
-    swarm.tool("heal")
-    slot.wait("the standby notices", lambda: "older than" in swarm.log("w2"))
+    standby_reconnect(slot)
     assert_stays("the former node does not write", lambda: slot.writes("w1") == writes, 8)
 
     newer = slot.writes("w2")
@@ -100,7 +107,7 @@ def test_a_copy_of_the_only_manager_from_during_a_failover_does_not_give_it_up(s
 
     slot = LeasedSlot(swarm, "w1", "w2")
     slot.set_availability("pause", "m1")
-    state, copy = swarm.dir / "m1/data/swarm", swarm.base / "copy"
+    state, copy = swarm.dir / "m1/data/swarm", swarm.base / f"copy-{slot.name}"
     swarm.tool("crash", "w1")
     swarm.tool("kill", "w2")
     swarm.tool("start", "w2")  # a restarted standby delays the automatic failover by two minutes
@@ -123,8 +130,7 @@ def test_a_copy_of_the_only_manager_from_during_a_failover_does_not_give_it_up(s
     assert_stays("the former node does not write", lambda: slot.writes("w1") == writes, 12)
     assert slot.state()["Operation"]["Phase"] == "installing"
 
-    swarm.tool("heal")
-    slot.wait("the standby notices", lambda: "older than" in swarm.log("w2"))
+    standby_reconnect(slot)
     newer = slot.writes("w2")
     shoal(swarm, "swarm", "recover", "--force")  # first, because no slot can be bound during an operation
     slot.wait_phase("failed")
