@@ -101,6 +101,8 @@ def _debian_mirror():
     mirrors = _run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian").split()
     if not mirrors:
         raise _DownloadError("apt knows no mirror of Debian; run apt-get update")
+    if mirrors[0].startswith("mirror+file:"):  # Debian's cloud images have such a list; debootstrap needs a URL.
+        return re.search(r"^[^#\s]\S*", Path(mirrors[0].partition(":")[2]).read_text(), re.M)[0]
     return mirrors[0]
 
 

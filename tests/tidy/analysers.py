@@ -28,7 +28,7 @@ SETTINGS = {"clang-tidy": (".clang-tidy", "tests/tidy/hints.h", "tests/tidy/hint
 CPPCHECK_OPTIONS = ("--enable=warning,performance,portability", "--inline-suppr")
 INCLUDE_LINE = re.compile(rb"^#include.*\n", re.M)
 TEST_STEPS = 40_000  # of the analyser in one function of tests and bench; the product keeps its 225,000
-FINDING = re.compile(r"^(\S+?):(\d+):(\d+): (warning|error|fatal error): (.*)$", re.M)
+FINDING = re.compile(r"^(\S.*?):(\d+):(\d+): (warning|error|fatal error): (.*)$", re.M)
 
 
 @lru_cache(maxsize=None)

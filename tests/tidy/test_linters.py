@@ -139,6 +139,12 @@ def test_a_finding_or_a_crash_leaves_no_clean_result(tree, action):
     assert [finding.partition(":")[0] for finding in tree.findings] == ["base/b.c"]
 
 
+def test_a_finding_counts_in_a_clone_whose_path_has_a_space(tmp_path):
+    """cppcheck exits with 0 despite findings, so one that is not recognized would leave a clean result."""
+    root = tmp_path / "my clone"
+    assert analysers.findings_in(root, f"{root}/base/b.c:1:2: warning: bad\n") == ["base/b.c:1: bad"]
+
+
 def test_a_header_with_a_finding_through_another_includer_has_no_clean_result(tree):
     tree.write({"b.h": "int edited;\n", "a.c": '#include "b.h"\n//echo base/b.h:1:1: error: bad\n'})
     tree.lint()
