@@ -3,8 +3,6 @@
  */
 #include "growth/work.h"
 
-#include <malloc.h>
-
 #include "unit/manager/dispatcher_rig.h"
 
 #define SMALL 40
@@ -23,8 +21,6 @@ static void swarm_start(unsigned n)
 	for (unsigned i = 0; i < n; i++)
 		agent_open(i, 0);
 	turns(1010); /* The next periodic check, which visits all sessions, is 240 ms away. */
-	(void)malloc_trim(
-		0); /* Otherwise malloc may coalesce the setup's garbage while we count. */
 }
 
 static struct work among(unsigned n, void (*change)(unsigned i))

@@ -3,8 +3,6 @@
  */
 #include "growth/work.h"
 
-#include <malloc.h>
-
 #include "unit/manager/proxy_rig.h"
 
 #include "manager/control/control_route.h"
@@ -26,8 +24,6 @@ static struct work change_among(unsigned n)
 	assert_int_equal(got[0].routes.n, n);
 	table_done(&proxy_update_table, &got[0]);
 	assert_ok(json_read(&service_spec_table, SPEC, strlen(SPEC), &spec, &e), &e);
-	(void)malloc_trim(
-		0); /* Otherwise malloc may coalesce the setup's garbage while we count. */
 	work_begin();
 	assert_ok(control_routed_spec_check(
 			  &(struct control){.view = rig.managers[0].store, .answer = &answer},

@@ -15,6 +15,8 @@
 #define PROFILES_VARIABLE "SHOAL_WORK_PROFILES"
 /* Memory allocation and thread wake-ups make a few system calls at arbitrary times. */
 #define SYSCALLS_SLACK 8
+#define SETTLING_REQUESTS 32
+#define SETTLING_BYTES 33333
 
 static unsigned profiles_written;
 
@@ -23,10 +25,24 @@ static void profile_path(char path[PATH_MAX], unsigned profile)
 	(void)snprintf(path, PATH_MAX, "%s/profile.%u", getenv(PROFILES_VARIABLE), profile);
 }
 
+/*
+ * Makes malloc merge and sort the chunks that the setup has freed, which it would otherwise do in
+ * a counted call. A large request does that for up to 10,000 chunks.
+ */
+static void heap_settle(void)
+{
+	for (int i = 0; i < SETTLING_REQUESTS; i++) {
+		void *volatile block = malloc(SETTLING_BYTES);
+
+		free(block);
+	}
+}
+
 void work_begin(void)
 {
 	if (!SANITIZED && !RUNNING_ON_VALGRIND)
 		fail_msg("main() must call work_run_counted() first");
+	heap_settle();
 	/* CALLGRIND_ZERO_STATS would leave some of the earlier counts in the next totals. */
 	CALLGRIND_DUMP_STATS;
 	profiles_written++;

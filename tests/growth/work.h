@@ -1,9 +1,9 @@
 /*
  * Counts the work that a piece of code does, so that a test can compare two sizes without a timer.
  *
- * The test program runs under Valgrind's callgrind, which counts the instructions and system calls
- *of all threads, including those in libraries. The counts do not depend on the machine's load. Work
- * inside the kernel and in child processes is not counted.
+ * The test program runs under Valgrind's callgrind, which counts the instructions and system
+ * calls of all threads, including those in libraries. The counts do not depend on the machine's
+ * load. Work inside the kernel and in child processes is not counted.
  *
  *	static struct work create_among(size_t n)
  *	{
