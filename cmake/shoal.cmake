@@ -65,7 +65,7 @@ endif()
 
 if(CMAKE_C_COMPILER_LAUNCHER MATCHES "(^|/)ccache$")
 	# By default ccache caches nothing that uses precompiled headers.
-	set(settings CCACHE_INODECACHE=1 CCACHE_SLOPPINESS=pch_defines,time_macros)
+	set(settings CCACHE_SLOPPINESS=pch_defines,time_macros)
 	# Clones share an object if neither it nor its command contains the clone's path. Coverage maps
 	# always contain it, so they would name the sources of another clone.
 	if(NOT SHOAL_COVERAGE AND NOT SHOAL_FUZZ)
