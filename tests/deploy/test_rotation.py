@@ -160,6 +160,22 @@ def test_the_slow_tier_runs_whole_files_and_only_those_with_slow_tests(main, tmp
     assert last_line("--last-pass") == "2 of 2 files have passed on this tree."
 
 
+@pytest.mark.parametrize("text, last_line", [
+    ("def test_quick(): pass", "1 passed, 0 failed, 0 skipped"),
+    ("import pytest\npytest.importorskip('absent')", "1 passed, 1 failed, 0 skipped"),
+    ("import absent", "1 passed, 1 failed, 0 skipped")])
+def test_a_part_needs_no_slow_test_but_must_list_all_its_files(main, tmp_path, monkeypatch, text, last_line):
+    def part(plan):
+        plan.pytest("part", "tests")
+        plan.jobs.append(shell(OTHER, "true"))
+
+    (tmp_path / "tests").mkdir()
+    shutil.copy(TOP / "tests/pytest.ini", tmp_path / "tests")
+    (tmp_path / "tests/test_it.py").write_text(text)
+    monkeypatch.setattr(plan, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
+    assert main(words=["slow", "--strict"], part=part)[1][-1] == last_line
+
+
 def test_resume_runs_only_what_has_not_passed(ran, main):
     ran(["good", "bad"], failing=["bad"])
     assert ran(["good", "bad", "new"], ["--resume", "--jobs", "1"]) == ["bad", "new"]

@@ -60,7 +60,7 @@ class Job:
 
     def is_test(self):
         """Returns whether the job runs tests, as opposed to a step such as a build or a listing."""
-        return self.read is not results.of_step
+        return self.read not in (results.of_step, results.of_pytest_listing)
 
 
 def default_capacity():

@@ -119,7 +119,8 @@ class Plan:
                                     f"--basetemp={self.scratch}/{{number}}", file],
                        results.of_pytest, needs=needs, rank=rank + min(count, 999), **options)
 
-        self.add(part, f"list the tests of {path}", [*LIST_TESTS, *listed, path], rank=RANK_BUILD,
+        self.add(part, f"list the tests of {path}", [*LIST_TESTS, "-rsE", *listed, path], results.of_pytest_listing,
+                 rank=RANK_BUILD,
                  then=lambda job: [job_of(file, count) for file, count in pytest_files(job.output()).items()
                                    if self.selects(file)])
 

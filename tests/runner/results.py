@@ -29,6 +29,15 @@ def of_step(job):
     return checked(job, []) if job.status else []
 
 
+def of_pytest_listing(job):
+    """
+    A listing may find no test. A file that skips itself when it is imported is not listed, so it is reported here.
+    """
+    skips = re.findall(r"^SKIPPED \[\d+\] (\S+?):\d+: (.*)$", job.output(), re.M)
+    cases = [Case(file, SKIPPED, reason) for file, reason in skips]
+    return cases if job.status in (0, EXIT_NO_TESTS) else checked(job, cases)
+
+
 def of_program(job):
     """A program that is one test, such as a simulation."""
     return checked(job, [] if job.status else [Case(job.name, PASSED)])
