@@ -25,7 +25,7 @@ ESSENTIAL = {
     "tenants": ("tenants", "stack_scope", "network_policy", "test_tokens", "permissions", "test_grants", "quota"),
 }
 ESSENTIAL_FILE = re.compile(rf"tests/.*({'|'.join(word for words in ESSENTIAL.values() for word in words)})")
-UNKNOWN_S = 300  # the expected time of a file that has never passed on this host
+UNKNOWN_S = 480  # the expected time of a file that has never passed on this host
 MARGIN = 1.25  # A file may take this much longer than in its last pass.
 FILE_TIMEOUT_S = 20 * 60
 OVERTIME_S = 25 * 60  # after the given time, for essential files and second attempts; then the run fails
