@@ -62,6 +62,13 @@ static bool is_reached(void *arg, const char *node)
 	return manager_reachability(arg, node) == REACHABILITY_REACHABLE;
 }
 
+static int addition_check(void *arg, struct err *e)
+{
+	const struct manager *m = arg;
+
+	return m->closing ? -EAGAIN : dispatcher_leases_check(m->services->dispatcher, e);
+}
+
 static const char *other_leader(void *arg)
 {
 	struct manager *m = arg;
@@ -325,6 +332,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	m->forward = forward_new(&forward);
 	m->membership = membership_new(config->world, m->replica);
 	membership_reach(m->membership, is_reached, m);
+	membership_guard(m->membership, addition_check, m);
 	m->alive = alive;
 	m->tags_check = sharing_tags_check;
 	m->services = services_open(m);

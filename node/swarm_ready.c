@@ -72,7 +72,8 @@ static void ready_poll(struct world_timer *t)
 			&e, -EAGAIN,
 			"this node has joined the swarm, but the leader has not reached it for "
 			"%d s; it keeps trying. Check that firewalls allow TCP from the other "
-			"managers to %s, and see `info` and the daemon's log",
+			"managers to %s, and see `info`, the daemon's log, and `shoal problems` on "
+			"a manager",
 			JOINED_WAIT_MS / 1000, str_or_empty(s->state.advertise_addr));
 	else if (!ready && w->condition == READY_JOINED)
 		(void)err_set(&e, -EAGAIN,

@@ -6,6 +6,7 @@
 #include "manager/controller/slot_fit.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_lease.h"
 #include "manager/rules/volume_orders.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
@@ -43,16 +44,9 @@ bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds)
 bool slot_lease_must_stay(const struct slot_step *x, const struct slot_data *d)
 {
 	const struct controller_step *step = x->step;
-	const struct service *svc;
 
-	if (!d->standby || !d->standby->lease.id || !step->lease_is_unconfirmed ||
-	    !step->lease_is_unconfirmed(step->lease_is_unconfirmed_arg, d->o.id))
-		return false;
-	svc = store_service(x->store, d->service);
-	return svc && !svc->pending_delete && strmap_get(&svc->spec.labels, STANDBY_LABEL) &&
-	       label_is(&svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto") &&
-	       str_same(d->node, sticky_node(svc->sticky, d->slot)) &&
-	       store_node(x->store, str_or_empty(d->standby->node));
+	return step->lease_is_unconfirmed && slot_lease_is_wanted(x->store, d) &&
+	       step->lease_is_unconfirmed(step->lease_is_unconfirmed_arg, d->o.id);
 }
 
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e)

@@ -1,12 +1,16 @@
 /*
  * The problems of the swarm as a whole, as one manager sees them. See scan.h.
  */
+#include <string.h>
+
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "manager/member/member.h"
 #include "manager/problems/node_problems.h"
 #include "manager/problems/scan.h"
 #include "manager/rules/cluster/webhook.h"
+#include "manager/session/dispatcher.h"
+#include "manager/store/store_index.h"
 
 /* Appends the unreachable voters' names. Returns how many more may fail without losing the quorum.
  */
@@ -61,6 +65,37 @@ static bool quorum_check(struct manager *m, const struct problem_query *q)
 	return true;
 }
 
+/* Returns a node other than this one that has the role of a manager, or NULL. */
+static const struct node *other_manager_find(struct manager *m)
+{
+	const struct node *n;
+	struct store_search w;
+
+	store_search_start(&w, manager_store(m), store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
+		if (n->spec.role == ROLE_MANAGER && strcmp(n->o.id, manager_self(m)) != 0)
+			return n;
+	return NULL;
+}
+
+/* Reports a new manager that the only manager does not add to Raft yet. */
+static void new_manager_check(struct manager *m, const struct problem_sink *sink)
+{
+	const struct dispatcher *dispatcher = manager_services(m)->dispatcher;
+	const struct node *n = other_manager_find(m);
+	struct problem_draft d = {
+		.code = PROBLEM_MANAGERS_UNREACHABLE,
+		.advice = "Connect the standby's node. If it is off, remove it, or set the "
+			  "service's label shoal.standby.failover to manual."};
+	struct err e = ERR_INIT;
+
+	if (!n || !dispatcher || dispatcher_leases_check(dispatcher, &e) == 0)
+		return;
+	d.message = err_text(&e);
+	problem_report(sink, &d, "Manager %s cannot be added yet",
+		       problem_node_name(manager_store(m), n).text);
+}
+
 static void root_check(struct manager *m, int64_t now_ns, const struct problem_sink *sink)
 {
 	const struct node *self = store_node(manager_store(m), manager_self(m));
@@ -86,6 +121,7 @@ struct problem_scan *swarm_problems(struct manager *m, const struct problem_quer
 		const struct problem_draft d = {.code = PROBLEM_WEBHOOK_FAILING,
 						.message = w ? w->error : NULL};
 
+		new_manager_check(m, &q->sink);
 		root_check(m, now_ns, &q->sink);
 		if (d.message)
 			problem_report(&q->sink, &d, "The webhook does not accept messages");

@@ -33,6 +33,9 @@ struct membership {
 	struct unvote unvote;
 	bool (*reached)(void *arg, const char *node); /* NULL means that all are reachable */
 	void *reached_arg;
+	int (*guard)(void *arg, struct err *e); /* may be NULL */
+	void *guard_arg;
+	bool deferred; /* the guard refused the last addition, and that has been logged */
 	char after[ID_CLUSTER_LEN + 1]; /* round-robin position: the last manager tried */
 };
 
@@ -96,6 +99,20 @@ static const struct node *candidate_after(struct membership *m, const char *afte
 	return NULL;
 }
 
+/* Adds the node as a spare, unless the guard refuses that. */
+static int spare_add(struct membership *m, const struct node *node, struct err *e)
+{
+	int rc = m->guard ? m->guard(m->guard_arg, e) : 0;
+
+	if (rc < 0 && !m->deferred)
+		log_warn("cannot add manager %s to Raft yet: %s", node->o.id, err_text(e));
+	m->deferred = rc < 0;
+	if (rc < 0)
+		return rc;
+	return raft_node_add(replica_raft(m->replica), node->manager->raft_id, node->o.id,
+			     change_done, m, e);
+}
+
 /*
  * Adds or promotes one manager. Returns 1 if a change was started, 0 if none is needed, or -errno.
  * Candidates are tried round-robin, so that one that never catches up cannot block the others.
@@ -114,7 +131,7 @@ static int manager_add(struct membership *m, const struct raft_member *v, size_t
 	memcpy(m->after, node->o.id, strlen(node->o.id) + 1);
 	member = membership_member_of(v, n, node->manager->raft_id);
 	rc = member ? raft_node_promote(raft, member->id, change_done, m, e)
-		    : raft_node_add(raft, node->manager->raft_id, node->o.id, change_done, m, e);
+		    : spare_add(m, node, e);
 	return rc < 0 ? rc : 1;
 }
 
@@ -246,6 +263,12 @@ void membership_reach(struct membership *m, bool (*reached)(void *arg, const cha
 {
 	m->reached = reached;
 	m->reached_arg = arg;
+}
+
+void membership_guard(struct membership *m, int (*check)(void *arg, struct err *e), void *arg)
+{
+	m->guard = check;
+	m->guard_arg = arg;
 }
 
 void membership_stop(struct membership *m)

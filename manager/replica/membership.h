@@ -22,6 +22,8 @@ struct membership *membership_new(const struct world *world, struct replica *r);
  */
 void membership_reach(struct membership *m, bool (*reached)(void *arg, const char *node),
 		      void *arg);
+/* Adds no member while `check` returns an error. The addition is retried until it returns 0. */
+void membership_guard(struct membership *m, int (*check)(void *arg, struct err *e), void *arg);
 /* Starts no more changes. One in progress may still complete until the replica is closed. */
 void membership_stop(struct membership *m);
 void membership_free(struct membership *m);

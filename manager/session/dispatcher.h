@@ -44,5 +44,10 @@ bool dispatcher_node_is_absent(struct dispatcher *d, const char *node);
  * must not end the lease by itself. See "Lost state" in agent/mover/README.md.
  */
 bool dispatcher_lease_is_unconfirmed(const struct dispatcher *d, const char *slot_id);
+/*
+ * Returns 0 if Raft may get another member, or -EBUSY while a lease is unconfirmed and still
+ * wanted. Only this process knows that, so it must remain the only manager until then.
+ */
+int dispatcher_leases_check(const struct dispatcher *d, struct err *e);
 /* Handles a follower's liveness report (CONTROL_NODES_ALIVE) on the leader. */
 void dispatcher_alive(struct dispatcher *d, const struct control_request *r);

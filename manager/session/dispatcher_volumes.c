@@ -1,9 +1,12 @@
 /*
  * Sends agents their volume orders, and forwards the results (model/wire/volume_order.h).
  */
+#include <inttypes.h>
+
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "manager/rules/slot_lease.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/volume_orders.h"
 #include "manager/session/dispatcher_impl.h"
@@ -128,6 +131,23 @@ static void grant_note(struct session *s, const struct volume_result *r)
 bool dispatcher_lease_is_unconfirmed(const struct dispatcher *d, const char *slot_id)
 {
 	return d->origin.alone_from && !names_has(d->granted, slot_id);
+}
+
+int dispatcher_leases_check(const struct dispatcher *d, struct err *e)
+{
+	const struct store *store = manager_store(d->manager);
+	const struct slot_data *slot;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, store, KIND_SLOT_DATA); (slot = store_walk_next(&w));)
+		if (dispatcher_lease_is_unconfirmed(d, slot->o.id) &&
+		    slot_lease_is_wanted(store, slot))
+			return err_set(e, -EBUSY,
+				       "node %.64s has not confirmed the lease of %s.%" PRIu64
+				       " since the only manager started",
+				       node_id_name(store, slot->standby->node), slot->service_name,
+				       slot->slot);
+	return 0;
 }
 
 /* Returns whether the result is a holder's failure, and would end an unconfirmed lease. */

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from failoverlib import LeasedSlot
+from managerlib import set_role, wait_manager
 from movelib import Slot, shoal
 from swarmlib import IMAGE, Refused
 from waiting import assert_stays
@@ -22,6 +23,29 @@ def standby_reconnect(slot):
     before = slot.swarm.log("w2").count("older than")
     slot.swarm.tool("heal")
     slot.wait("the standby notices", lambda: slot.swarm.log("w2").count("older than") > before)
+
+
+def failover_lose(slot):
+    """Fails over to w2, cuts that off, and starts w1 and an older copy of m1. Returns the writes on w1."""
+    swarm = slot.swarm
+    slot.set_availability("pause", "m1")
+    state, copy = swarm.dir / "m1/data/swarm", swarm.base / f"copy-{slot.name}"
+    swarm.tool("stop", "m1")
+    shutil.copytree(state, copy, symlinks=True)
+    swarm.tool("start", "m1")
+    swarm.tool("crash", "w1")
+    writes = slot.wait_failed_over("w1", "w2")
+
+    swarm.tool("partition", "w2")
+    swarm.tool("stop", "m1")
+    subprocess.run(["rsync", "-aI", "--delete", f"{copy}/", state], check=True)
+    swarm.tool("start", "m1", "w1")
+    return writes
+
+
+def wait_promotion_waits(slot):
+    text = f"node w2 has not confirmed the lease of {slot.name}.1"
+    slot.wait("a problem says why the promotion waits", lambda: text in str(slot.swarm.get("m1", "/problems")))
 
 
 def test_a_node_without_its_orders_starts_no_task_until_it_has_the_lease_again(swarm):
@@ -75,18 +99,7 @@ def test_a_restarted_only_manager_keeps_the_lease_of_a_lost_standby_until_told(s
 
 def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
     slot = LeasedSlot(swarm, "w1", "w2")
-    slot.set_availability("pause", "m1")
-    state, copy = swarm.dir / "m1/data/swarm", swarm.base / f"copy-{slot.name}"
-    swarm.tool("stop", "m1")
-    shutil.copytree(state, copy, symlinks=True)
-    swarm.tool("start", "m1")
-    swarm.tool("crash", "w1")
-    writes = slot.wait_failed_over("w1", "w2")
-
-    swarm.tool("partition", "w2")
-    swarm.tool("stop", "m1")
-    subprocess.run(["rsync", "-aI", "--delete", f"{copy}/", state], check=True)
-    swarm.tool("start", "m1", "w1")
+    writes = failover_lose(slot)
     assert_stays("only the new task writes", lambda: slot.writes("w1") == writes, 12)
 
     standby_reconnect(slot)
@@ -139,3 +152,37 @@ def test_a_copy_of_the_only_manager_from_during_a_failover_does_not_give_it_up(s
     slot.wait("a new task continues the newer data", lambda: set(slot.writes("w2")) > set(newer))
     assert slot.writes("w1") == writes
     slot.set_availability("active", "m1")
+
+
+@pytest.mark.parametrize("swarm", [(1, 3)], indirect=True)
+def test_an_old_copy_of_the_only_manager_adds_no_manager_until_the_standby_is_removed(swarm):
+    slot = LeasedSlot(swarm, "w1", "w2")
+    slot.set_availability("pause", "w3")
+    writes = failover_lose(slot)
+    slot.wait("w2 is down", lambda: swarm.get("m1", f"/nodes/{slot.ids['w2']}")["Status"]["State"] == "down")
+    set_role(swarm, "m1", "w3", "manager")
+    assert_stays("the former node does not write", lambda: slot.writes("w1") == writes, 15)
+    wait_promotion_waits(slot)
+
+    swarm.tool("crash", "w2")
+    shoal(swarm, "node", "rm", "w2")
+    swarm.nodes.remove("w2")
+    wait_manager(swarm, "m1", "w3")
+
+
+@pytest.mark.parametrize("swarm", [(1, 2)], indirect=True)
+@pytest.mark.parametrize("promoted", ["w1", "w2"])
+def test_a_promotion_after_a_restart_waits_for_the_standby_or_the_label(swarm, promoted):
+    slot = LeasedSlot(swarm, "w1", "w2")
+    swarm.tool("kill", "m1", "w2")
+    swarm.tool("start", "m1")
+    set_role(swarm, "m1", promoted, "manager")
+    wait_promotion_waits(slot)
+    if promoted == "w2":
+        swarm.tool("start", "w2")
+    else:
+        slot.label("shoal.standby.failover", "manual")
+    wait_manager(swarm, "m1", promoted)
+    assert "managers-unreachable" not in str(swarm.get("m1", "/problems"))
+    writes = slot.writes("w1")
+    slot.wait("the task writes", lambda: slot.writes("w1") != writes)

@@ -100,6 +100,25 @@ static void a_refused_change_is_retried(void **state)
 	assert_events("add 3");
 }
 
+static int guard(void *arg, struct err *e)
+{
+	return *(bool *)arg ? err_set(e, -EBUSY, "a lease is unconfirmed") : 0;
+}
+
+static void an_addition_waits_until_the_guard_allows_it(void **state)
+{
+	bool refuses = true;
+
+	n_members--;
+	membership_guard(membership, guard, &refuses);
+	time_pass(3 * RETRY_MS);
+	assert_events("");
+	assert_contains(logged, "cannot add manager m3 to Raft yet: a lease is unconfirmed");
+	refuses = false;
+	time_pass(RETRY_MS);
+	assert_events("add 3");
+}
+
 static void unvoted(void *arg, int status, const struct err *e)
 {
 	(void)event("done %s", strerrorname_np(-status));
@@ -155,6 +174,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST_WITH_RIG(failed_promotions_alternate_among_reachable_managers),
 		TEST_WITH_RIG(a_refused_change_is_retried),
+		TEST_WITH_RIG(an_addition_waits_until_the_guard_allows_it),
 		TEST_WITH_RIG(a_demoted_manager_is_not_promoted_until_the_request_ends),
 		TEST_WITH_RIG(a_demotion_fails_after_a_timeout_an_election_or_a_shutdown),
 	};
