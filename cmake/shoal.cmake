@@ -67,8 +67,9 @@ if(CMAKE_C_COMPILER_LAUNCHER MATCHES "(^|/)ccache$")
 	# By default ccache caches nothing that uses precompiled headers.
 	set(settings CCACHE_SLOPPINESS=pch_defines,time_macros)
 	# Clones share an object if neither it nor its command contains the clone's path. Coverage maps
-	# always contain it, so they would name the sources of another clone.
-	if(NOT SHOAL_COVERAGE AND NOT SHOAL_FUZZ)
+	# always contain it, so they would name the sources of another clone. So would the dependency files
+	# of a path with a space or another character that make escapes, which ccache does not rewrite.
+	if(NOT SHOAL_COVERAGE AND NOT SHOAL_FUZZ AND PROJECT_SOURCE_DIR MATCHES "^[-+./0-9@A-Z_a-z]+$")
 		list(APPEND settings CCACHE_BASEDIR=${PROJECT_SOURCE_DIR})
 		add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
 	endif()
