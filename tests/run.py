@@ -4,6 +4,7 @@ tests/README.md describes the tiers.
 """
 
 import argparse
+import contextlib
 import math
 import os
 import re
@@ -26,6 +27,7 @@ from runner.results import FAILED, SKIPPED, Case
 QUICK_BUDGET_MINUTES = 12
 SLOW_MINUTES = 45
 TIME_LIMIT_MINUTES = 240
+MINUTES_MAX = 365 * 24 * 60
 EXPECTED_SKIPS = TOP / "tests/expected-skips.txt"
 USAGE = f"""\
 Runs Shoal's tests. Tests that cannot run on this machine, for example without root, are reported as skipped.
@@ -94,6 +96,11 @@ def arguments(argv):
     if args.resume and args.explore:
         parser.error("--explore chooses a new seed, with which nothing has passed; to resume such a run, set "
                      "SHOAL_SEED to the seed that it printed")
+    if args.jobs < 1:
+        parser.error("--jobs must be at least 1")
+    zero_is_valid = args.tier == "slow" or "unit:fuzz" in names
+    if args.minutes is not None and not (0 < args.minutes <= MINUTES_MAX or args.minutes == 0 and zero_is_valid):
+        parser.error(f"--minutes must be {'at least' if zero_is_valid else 'more than'} 0, and at most {MINUTES_MAX}")
     args.parts_named = bool(names)
     args.parts = [name for name in parts.PARTS if name in (names or parts.TIERS[args.tier])]
     if args.tier == "slow":
@@ -169,7 +176,8 @@ def print_last_passes(args, record):
                            lambda job: job.has(FAILED) and report.add(job))
     for case in report.cases():
         print(f"The list is incomplete: {case.name}: {case.reason}")
-    record.print_last_passes(tests)
+    with contextlib.suppress(BrokenPipeError):  # as with `| head`
+        record.print_last_passes(tests)
     return 1 if report.cases() else 0
 
 

@@ -116,6 +116,13 @@ def test_a_second_failure_fails_the_run_and_ends_the_retries(ran, main):
     assert {f"FAILED {name}: exit status 1" for name in (BACKUP, OTHER)} <= set(lines)
 
 
+def test_a_test_that_fails_and_then_skips_is_not_flaky(main, tmp_path):
+    script = """[ -e failed ] && printf '[ RUN      ] a\\nskipped: needs x86-64\\n[  SKIPPED ] a\\n' && exit
+        touch failed; printf '[ RUN      ] a\\n[  FAILED  ] a\\n'; exit 1"""
+    status, lines = main(shell(OTHER, script, read=results.of_cmocka, cwd=tmp_path), shell(THIRD, "true"), words=SLOW)
+    assert status == 1 and f"FAILED {OTHER}::a: it failed, and then skipped: needs x86-64" in lines
+
+
 @pytest.mark.parametrize("tier", ["quick", "full"])
 def test_the_other_tiers_retry_nothing(ran, tier):
     assert ran([BACKUP], [tier], failing=[BACKUP]) == [BACKUP]
@@ -163,8 +170,10 @@ def test_the_slow_tier_runs_whole_files_and_only_those_with_slow_tests(main, tmp
 @pytest.mark.parametrize("text, last_line", [
     ("def test_quick(): pass", "1 passed, 0 failed, 0 skipped"),
     ("import pytest\npytest.importorskip('absent')", "1 passed, 1 failed, 0 skipped"),
-    ("import absent", "1 passed, 1 failed, 0 skipped")])
-def test_a_part_needs_no_slow_test_but_must_list_all_its_files(main, tmp_path, monkeypatch, text, last_line):
+    ("import absent", "1 passed, 1 failed, 0 skipped"),
+    ("import pytest\npytestmark = pytest.mark.slow\ndef test_a(): pytest.exit('stop', 0)",
+     "1 passed, 1 failed, 0 skipped")])
+def test_a_part_needs_no_slow_test_but_no_file_may_drop_out(main, tmp_path, monkeypatch, text, last_line):
     def part(plan):
         plan.pytest("part", "tests")
         plan.jobs.append(shell(OTHER, "true"))
@@ -208,6 +217,15 @@ def test_a_change_makes_the_files_due_that_it_can_affect(ran, tmp_path, changed,
     ran([OTHER, THIRD])
     change(tmp_path, changed)
     assert sorted(ran([OTHER, THIRD], ["--resume"])) == again
+
+
+@pytest.mark.parametrize("edited, again", [("main.c", [OTHER]), (OTHER, [OTHER]), (THIRD, [])])
+def test_a_pass_does_not_count_if_the_tree_was_edited_during_the_run(ran, main, tmp_path, monkeypatch, edited, again):
+    monkeypatch.setattr(record, "EDIT_CHECK_S", 0)
+    change(tmp_path, edited)
+    main(shell(OTHER, f"echo fixed >{edited}", cwd=tmp_path / "tree"))
+    (tmp_path / "tree" / edited).write_text("more\n")
+    assert ran([OTHER], ["--resume"]) == again
 
 
 def test_a_changed_test_file_makes_the_parts_due_that_read_it(main, tmp_path):

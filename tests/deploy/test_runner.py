@@ -199,7 +199,9 @@ def test_the_names_of_earlier_releases_are_accepted(name):
 
 @pytest.mark.parametrize("words, message", [
     ("hosts", "unknown part: hosts"), ("host quick", "quick is a tier"), ("slow vm", "does not have vm"),
-    ("--resume unit:fuzz", "are not recorded"), ("--resume --explore", "set SHOAL_SEED")])
+    ("--resume unit:fuzz", "are not recorded"), ("--resume --explore", "set SHOAL_SEED"),
+    ("--jobs 0", "at least 1"), ("--minutes 0", "more than 0"), ("slow --minutes -1", "at least 0"),
+    ("--minutes inf", "at most")])
 def test_a_wrong_command_is_refused(words, message, capsys):
     with pytest.raises(SystemExit):
         run.arguments(words.split())
@@ -275,6 +277,13 @@ def test_the_time_limit_ends_the_run(execute):
     hung, after = shell("hung", "exec tail -f /dev/null", rank=1), shell("after", "true")
     execute(hung, after, capacity=1, seconds=0.1)  # timing: it is meant to expire
     assert "time limit" in hung.cases[0].reason and "not run" in after.cases[0].reason
+
+
+def test_an_interrupt_kills_a_build_at_once(execute, monkeypatch):
+    monkeypatch.setattr(jobs, "GRACE_S", 3600)
+    build = shell("build", "trap '' INT; tail -f /dev/null", cleans_up=False)
+    execute(build, seconds=0.5)  # timing: it is meant to expire
+    assert build.status == 128 + signal.SIGKILL
 
 
 def test_the_first_interrupt_lets_jobs_clean_up_and_the_second_kills_them(tmp_path):

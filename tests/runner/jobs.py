@@ -40,6 +40,7 @@ class Job:
     timeout: float = TIMEOUT_S
     stage: int = 0  # It starts when its part's jobs of lower stages have ended, even if they failed.
     show: bool = False  # whether its output is also printed after success
+    cleans_up: bool = True  # Otherwise an interrupt kills it at once.
     is_whole: object = lambda job: True  # called after the end; returns whether it ran all tests of its file
     # Set by the queue:
     log: Path = None
@@ -165,7 +166,7 @@ class Queue:
         """The first call interrupts the job so that it can clean up; the second kills all its processes."""
         pidfd = self.running[job][0]
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(pidfd, signal.SIGTERM if job.stopped else signal.SIGINT)
+            signal.pidfd_send_signal(pidfd, signal.SIGTERM if job.stopped or not job.cleans_up else signal.SIGINT)
         job.stopped = job.stopped or why
         self.running[job] = pidfd, time.monotonic() + GRACE_S
 

@@ -77,7 +77,7 @@ class Plan:
             self.builds[directory, target] = self.add(
                 part, f"{directory}: {target or 'all'}", argv + (["--target", target] if target else []),
                 # CMake stores the paths of its tools, and the tests' PATH lasts for only one run.
-                env={"PATH": os.environ["PATH"]}, needs=earlier, load=load, rank=rank,
+                env={"PATH": os.environ["PATH"]}, needs=earlier, load=load, rank=rank, cleans_up=False,
                 timeout=BACKGROUND_S if load == BACKGROUND else TIMEOUT_S)
         return self.builds[directory, target]
 

@@ -21,7 +21,9 @@ from .results import FAILED, fail_unexpected_skips
 
 FILE = "shoal/results.sqlite"  # in the user's cache directory
 RESULTS_MAX = 20  # passes of each file, and as many failures; the oldest are dropped
+EDIT_CHECK_S = 2  # between two checks whether the tree has been edited during the run
 LOCK_WAIT_S = 60  # for another run that writes the record
+SETTING_PREFIXES = ("SHOAL_", "PEER_", "CHURN_")  # of the variables that change what the tests do
 # With one of these, a job tests other programs than the tree's, or only some of its cases.
 PARTIAL_RUN_VARIABLES = ("PYTEST_ADDOPTS", "SHOAL_BIN", "SHOAL_BUILD", "SHOAL_FAULTS", "SHOAL_TEST_NAME")
 # No test imports a test file, so a change of one leaves the results of the others valid, except in the parts that
@@ -61,15 +63,32 @@ def file_digest(path):
     return digest((hashlib.sha256(path.read_bytes()).digest(), os.access(path, os.X_OK)))
 
 
+def stamp(path):
+    try:
+        status = os.lstat(path)
+    except OSError:
+        return None
+    return status.st_mtime_ns, status.st_size
+
+
 class Tree:
     """The sources as they are when a run starts, with uncommitted and new files. `files` is empty without git."""
 
     def __init__(self, top=TOP):
         names = (git(top, "ls-files", "-z", "--cached", "--others", "--exclude-standard") or "").split("\0")[:-1]
+        self.top, self.stamps = top, {name: stamp(top / name) for name in names}
+        self.edited, self.checked = set(), time.monotonic()
         self.files = {name: value for name in sorted(names) if (value := file_digest(top / name))}
         self.revision = (git(top, "describe", "--always", "--dirty") or "unknown").strip()
         self.whole = digest(self.files)
         self.without_tests = digest([item for item in self.files.items() if not TEST_FILE.fullmatch(item[0])])
+
+    def edited_files(self):
+        """Returns the files that have been written since the run began."""
+        if time.monotonic() - self.checked >= EDIT_CHECK_S:
+            self.edited |= {name for name, value in self.stamps.items() if stamp(f"{self.top}/{name}") != value}
+            self.checked = time.monotonic()
+        return self.edited
 
 
 def key_of(job):
@@ -77,12 +96,16 @@ def key_of(job):
     return f"{job.part} {job.name}" + (" (exclusive)" if job.load == EXCLUSIVE else "")
 
 
+def reads_tests(job):
+    return job.part.partition(":")[0] in PARTS_THAT_READ_TESTS
+
+
 class Record:
     """A file counts as passed only if every skip in it starts with one of `expected_skips`."""
 
     def __init__(self, tree, expected_skips):
         self.tree, self.expected_skips, self.path = tree, expected_skips, cache_path(FILE)
-        self.settings = sorted(item for item in os.environ.items() if item[0].startswith("SHOAL_"))
+        self.settings = sorted(item for item in os.environ.items() if item[0].startswith(SETTING_PREFIXES))
         self.writable = not any(os.environ.get(name) for name in PARTIAL_RUN_VARIABLES)
         self.results = {}  # key -> [Result], the latest last
         with self.database() as database:
@@ -112,10 +135,14 @@ class Record:
         self.writable = False
 
     def fingerprint(self, job):
-        reads_tests = job.part.partition(":")[0] in PARTS_THAT_READ_TESTS
         variables = sorted((name, value.replace(str(TOP), "")) for name, value in job.env.items() if name != "PATH")
-        return digest([self.tree.whole if reads_tests else self.tree.without_tests, self.tree.files.get(job.name),
-                       self.settings, variables])
+        return digest([self.tree.whole if reads_tests(job) else self.tree.without_tests,
+                       self.tree.files.get(job.name), self.settings, variables])
+
+    def was_edited_under(self, job):
+        """Returns whether the job may have run on another tree than the one with which the run began."""
+        return any(reads_tests(job) or name == job.name or not TEST_FILE.fullmatch(name)
+                   for name in self.tree.edited_files())
 
     def add(self, job, flaky=False):
         """Stores the result of a job that ran to its end or timed out. A pass counts only if it ran the whole file."""
@@ -126,8 +153,9 @@ class Record:
         if not failed and not (passed and job.is_whole(job)):
             return
         key = key_of(job)
-        result = Result(self.fingerprint(job), self.tree.files.get(job.name), time.time(), self.tree.revision, passed,
-                        flaky, job.ended - job.started)
+        fingerprint = None if passed and self.was_edited_under(job) else self.fingerprint(job)
+        result = Result(fingerprint, self.tree.files.get(job.name), time.time(), self.tree.revision, passed, flaky,
+                        job.ended - job.started)
         self.results.setdefault(key, []).append(result)
         with self.database() as database:
             database.execute("INSERT INTO results VALUES (?, ?, ?, ?, ?, ?, ?, ?)", (key, *result))
@@ -157,12 +185,13 @@ class Record:
 
     def print_last_passes(self, jobs):
         """Prints a line for each job, the least recently passed first."""
-        print(f"{'LAST PASS (UTC)':16}  {'COMMIT':14}  {'TIME':>6}  {'NOTE':12}  FILE")
+        lines = [f"{'LAST PASS (UTC)':16}  {'COMMIT':14}  {'TIME':>6}  {'NOTE':12}  FILE"]
         for job in sorted(jobs, key=lambda job: (getattr(self.last_pass(job), "time", 0), key_of(job))):
             last = self.last_pass(job)
             when = time.strftime("%Y-%m-%d %H:%M", time.gmtime(last.time)) if last else "never"
             revision, seconds = (last.revision, f"{last.seconds:.0f} s") if last else ("", "")
             note = "failed" if self.has_failed(job) else "flaky" if last and last.flaky else \
                 "this tree" if self.has_passed_here(job) else ""
-            print(f"{when:16}  {revision:14}  {seconds:>6}  {note:12}  {key_of(job)}")
-        print(f"{sum(map(self.has_passed_here, jobs))} of {len(jobs)} files have passed on this tree.")
+            lines.append(f"{when:16}  {revision:14}  {seconds:>6}  {note:12}  {key_of(job)}")
+        lines.append(f"{sum(map(self.has_passed_here, jobs))} of {len(jobs)} files have passed on this tree.")
+        print("\n".join(lines), flush=True)

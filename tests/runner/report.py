@@ -107,7 +107,7 @@ class Report:
         if self.passed_earlier:
             print(f"{self.passed_earlier} files had passed on this tree, and did not run again.")
         elif not self.cases(PASSED) and not failures:
-            print("No test could run on this machine.")
+            print("No test could run on this machine." if self.cases() else "No test is selected; check --only.")
         for remark in remarks:
             print(remark)
         minutes = (time.monotonic() - self.started) / 60

@@ -67,7 +67,10 @@ def of_pytest(job):
         elements = xml.parse(job.log.with_suffix(".xml")).getroot().iter("testcase")
     except (OSError, xml.ParseError):
         elements = []
-    return checked(job, [junit_case(job, element) for element in elements], (0, EXIT_NO_TESTS))
+    cases = [junit_case(job, element) for element in elements if element.get("name")]
+    if job.status == 0 and re.search(r"^!+ _pytest\.outcomes\.Exit\b", job.output(), re.M):
+        cases.append(Case(job.name, FAILED, "pytest.exit() ended it before its last test"))
+    return checked(job, cases, (0, EXIT_NO_TESTS))
 
 
 def pytest_ran_whole_file(job):

@@ -12,7 +12,7 @@ import time
 
 from .jobs import EXCLUSIVE
 from .record import digest, key_of
-from .results import FAILED
+from .results import FAILED, SKIPPED, Case
 
 # The essential files of each subject, by a part of their names. A new file with such a name is included.
 ESSENTIAL = {
@@ -83,7 +83,13 @@ class Rotation:
 
     def retry(self, first):
         """Runs the job again, and returns whether it passed."""
-        second = dataclasses.replace(first, log=None, status=None, stopped="", ended=0, cases=[])
+        failed = {case.name for case in first.cases if case.outcome == FAILED}
+
+        def read(job):
+            return [Case(case.name, FAILED, f"it failed, and then skipped: {case.reason}")
+                    if case.outcome == SKIPPED and case.name in failed else case for case in first.read(job)]
+
+        second = dataclasses.replace(first, read=read, log=None, status=None, stopped="", ended=0, cases=[])
         self.queue.run([second], self.report.add)
         self.record.add(second, flaky=True)
         return not second.has(FAILED)

@@ -28,6 +28,13 @@ def imported_tests(root):
             if name.rpartition(".")[2].startswith("test_")]
 
 
+def files_without_tests(root):
+    """The runner takes its files from pytest's list of tests, so it would never run such a file."""
+    tested = {path for path, node in nodes(root, {ast.FunctionDef}) if node.name.startswith("test")}
+    return [f"{path}:1: it has no test function: add one, or rename the file"
+            for path in files(root, under=("tests",)) if path.match("test_*.py") and path not in tested]
+
+
 def within(node, *kinds):
     return [inner for inner in ast.walk(node) if isinstance(inner, kinds)]
 

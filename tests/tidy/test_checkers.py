@@ -265,6 +265,12 @@ def test_imported_tests(tmp_path, text):
     one(pytests.imported_tests(tmp_path), "tests/host/test_a.py:1", "test_b")
 
 
+def test_files_without_tests(tmp_path):
+    write(tmp_path, "tests/host/test_a.py", "def tset_it(): pass")
+    write(tmp_path, "tests/host/test_b.py", "def test_it(): pass")
+    one(pytests.files_without_tests(tmp_path), "tests/host/test_a.py:1", "no test function")
+
+
 def test_documents(tmp_path):
     write(tmp_path, "base/a.c", "/* docs/here.md */\n")
     write(tmp_path, "docs/here.md", "# The `room` a-b\n[up](../README.md#top) [it](#the-room-a-b) [x](https://x/y)\n")

@@ -32,7 +32,7 @@ CHECKERS = [
     messages.compared_messages,
     phases.phase_assignments, phases.live_booleans,
     documents.astray, documents.same_names, manual.long_manual, manual.unreachable_pages,
-    pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
+    pytests.own_waits, pytests.imported_tests, pytests.files_without_tests, timing.wall_time_bounds,
 ]
 
 
