@@ -388,6 +388,17 @@ static bool task_needs_check(const struct store *s, const struct task *old, cons
 	       !node_keeps_tasks(store_node(s, t->node));
 }
 
+/* Returns whether withheld_replace() applies to the task once its slot's older task is gone. */
+static bool task_starts_in_pause(const struct store *s, const struct task *t)
+{
+	const struct service *svc;
+
+	if (t->status.state > TASK_STARTING)
+		return false;
+	svc = store_service(s, t->service);
+	return svc && update_is_paused(svc->update_status);
+}
+
 /* Marks the tasks of a job's slot that have not started, because another may have completed. */
 static void job_slot_touch(struct controller_restart *c, const struct slot *slot)
 {
@@ -423,7 +434,7 @@ static void restart_task_event(struct controller *controller, const struct store
 		return;
 	slot = slots_of(&c->slots, t);
 	wanted = slot ? slot_wanted(slot) : NULL;
-	if (wanted && task_needs_check(s, NULL, wanted))
+	if (wanted && (task_needs_check(s, NULL, wanted) || task_starts_in_pause(s, wanted)))
 		(void)idset_add(&c->tasks, wanted->o.id);
 }
 

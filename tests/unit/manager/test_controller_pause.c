@@ -340,6 +340,30 @@ static void start_first_does_not_retry_beyond_the_limit_when_the_old_task_exits(
 	assert_serving("v1", 1);
 }
 
+static enum task_state stays_unready(struct controllers *unused, const struct task *t)
+{
+	return has_image(t, "unready") && t->desired == TASK_RUNNING ? TASK_STARTING
+								     : by_image(c, t);
+}
+
+static void start_first_fills_in_when_the_old_task_exits_after_the_deadline(void **state)
+{
+	struct service *s;
+
+	create(web_make(1, "pause", "start-first"));
+	c->fate = stays_unready;
+	s = edit("web", "unready");
+	strmap_set(&s->spec.labels, UPDATE_DEADLINE_LABEL, "30s");
+	submit(s);
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 1);
+	crash("v1");
+	pass(MINUTE);
+	assert_serving("v1", 1);
+	assert_int_equal(tasks_count(c, "web", task_is_wanted), 1);
+}
+
 static void a_global_update_resumes_on_a_node_that_only_the_new_version_allows(void **state)
 {
 	struct service *s = with_image(service_global_make(c, "web"), "pause", "stop-first");
@@ -651,6 +675,7 @@ int main(void)
 		CASE(start_first_retries_beside_the_old_task),
 		CASE(start_first_gives_up_at_the_limit),
 		CASE(start_first_does_not_retry_beyond_the_limit_when_the_old_task_exits),
+		CASE(start_first_fills_in_when_the_old_task_exits_after_the_deadline),
 		CASE(a_global_update_resumes_on_a_node_that_only_the_new_version_allows),
 		CASE(a_paused_rollback_resumes),
 		CASE(a_resumed_automatic_rollback_completes_without_a_cause),
