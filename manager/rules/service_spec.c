@@ -244,7 +244,7 @@ enum rollback_target {
 /* Returns whether there are unpromoted canaries, and `spec` does not return to the stable tasks. */
 static bool change_continues_canaries(const struct service *s, const struct service_spec *spec)
 {
-	return service_canary(s) && !tasks_are_equal(s->previous_spec, spec);
+	return service_canary(s) && s->previous_spec && !tasks_are_equal(s->previous_spec, spec);
 }
 
 /* Returns whether the change resumes a paused update, which scaling alone does not. */
