@@ -11,6 +11,7 @@
 #include "manager/rules/cluster/webhook.h"
 #include "manager/session/dispatcher.h"
 #include "manager/store/store_index.h"
+#include "model/value/labels.h"
 
 /* Appends the unreachable voters' names. Returns how many more may fail without losing the quorum.
  */
@@ -86,7 +87,7 @@ static void new_manager_check(struct manager *m, const struct problem_sink *sink
 	struct problem_draft d = {
 		.code = PROBLEM_MANAGERS_UNREACHABLE,
 		.advice = "Connect the standby's node. If it is off, remove it, or set the "
-			  "service's label shoal.standby.failover to manual."};
+			  "service's label " STANDBY_FAILOVER_LABEL " to manual."};
 	struct err e = ERR_INIT;
 
 	if (!n || !dispatcher || dispatcher_leases_check(dispatcher, &e) == 0)

@@ -6,6 +6,7 @@ import re
 import subprocess
 
 import needs
+import pytest
 from enginelib import IMAGE
 from referencelib import DOCS, needs_yaml, operations, resolved, routes
 from samplerepository import write_repository
@@ -265,6 +266,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     assert succeeded == set(operations())
 
 
+@pytest.mark.fresh
 def test_a_backup_does_not_count_a_removed_service_whose_task_is_stopping(swarm):
     swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "gone", "--stop-grace-period", "10m",
                  "--stop-signal", "SIGWINCH", IMAGE, "sleep", "1000")
