@@ -88,9 +88,10 @@ def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):
 
 def test_an_upload_does_not_look_finished(swarm, repository, db):
     db.write(os.urandom(8).hex())
-    with repository.holding("w1", "POST /data/"):
+    with repository.holding("w1", "POST /data/") as wait_for_upload:
         ok(swarm, "m1", "backup", "run", "--detach", "db")
-        wait_for("the progress", lambda: "still in progress" in ok(swarm, "m1", "service", "data"), 30)
+        wait_for_upload()  # The backup may first wait for the lock of an earlier test's retention.
+        wait_for("the progress", lambda: "still in progress" in ok(swarm, "m1", "service", "data"), 30, show=db.slot)
     wait_for("the end", lambda: not db.slot()["Backup"].get("Running"), LONG_S)
 
 
