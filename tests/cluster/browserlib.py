@@ -6,6 +6,7 @@ import functools
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import outside
 import pytest
@@ -16,6 +17,7 @@ from waiting import wait_for
 
 # The driver is installed here, because a test's namespace cannot reach the packages.
 FIREFOX = os.environ.get("SHOAL_BROWSER") == "firefox" and outside.conda_program("geckodriver", "bin/geckodriver")
+IFA_F_TENTATIVE = 0x40
 TAB, ENTER, SHIFT, ESCAPE = "\ue004", "\ue007", "\ue008", "\ue00c"
 
 # Runs in the page: the visible element whose own text is arguments[1], in the last open dialog if there is one.
@@ -72,7 +74,17 @@ def shoal_ui(*options, env=None, opens=False):
             process.kill()
 
 
+def tentative_addresses():
+    """Returns the IPv6 addresses in this thread's namespace whose duplicate address detection is still running."""
+    path = Path("/proc/thread-self/net/if_inet6")
+    rows = [line.split() for line in path.read_text().splitlines()] if path.exists() else []
+    return [row for row in rows if int(row[4], 16) & IFA_F_TENTATIVE and
+            "NO-CARRIER" not in subprocess.run(["ip", "link", "show", row[5]], capture_output=True, text=True).stdout]
+
+
 def chromium(webdriver, directory, names):
+    # Chromium cancels its requests when an address becomes valid, which is one or two seconds after a cluster's start.
+    wait_for("all addresses are valid", lambda: not tentative_addresses(), show=tentative_addresses)
     rules = "".join(f"MAP {name} {address}, " for name, address in names.items())
     options = webdriver.ChromeOptions()
     options.binary_location = str(outside.debian_program("chromium", "chromium"))
@@ -118,6 +130,8 @@ class Browser:
         """Fails for what audit() has found, and for any error in the page's console, except for failed requests."""
         log = [] if FIREFOX else self.driver.get_log("browser")
         self.driver.quit()
+        if failure:
+            print("The browser's console:", *(entry["message"] for entry in log), sep="\n")
         errors = [entry["message"] for entry in log if entry["level"] == "SEVERE" and entry["source"] != "network"]
         assert not errors + self.violations, "\n".join(errors + self.violations)
 
