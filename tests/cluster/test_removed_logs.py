@@ -154,7 +154,9 @@ def test_access_follows_the_stack_that_wrote_the_log(swarm, mended):
 
     swarm.ask("m1", "DELETE", "/services/shop_web")
     heir = Client(swarm, token(swarm, "heir", "read", Stacks=["shop", "blog"]))
-    wait_for("the service is gone", lambda: not swarm.get("m1", "/services"))
+    # The list hides the service at once, but it has its logs until the managers have deleted it.
+    wait_for("the service is gone",
+             lambda: reader.ask("m1", "GET", f"/services/{old['ServiceID']}/logs?stdout=1").status == 404)
     assert reads(reader, "shop_web") == ["text-shop", "text-blog"]
     assert reads(heir, "shop_web") == heir.ask("m1", "GET", f"/tasks/{old['ID']}").status == 404
     run_once(swarm, "shop_web", "text-heir", "w1", "shop")
