@@ -95,8 +95,9 @@ bool work_within(struct work small, struct work large, unsigned percent)
 		      small.instructions, large.instructions,
 		      (double)large.instructions / (double)small.instructions, small.syscalls,
 		      large.syscalls);
+	/* The smaller size may just have fitted into the heap, so its count is rounded up. */
 	if (large.instructions * 100 <= small.instructions * percent &&
-	    large.syscalls <= small.syscalls * percent / 100 + SYSCALLS_SLACK)
+	    large.syscalls <= (small.syscalls + 1) * percent / 100 + SYSCALLS_SLACK)
 		return true;
 	if (!small.profile)
 		return false;
