@@ -7,6 +7,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import outside
 import pytest
 import sanitizers
 
@@ -48,6 +49,15 @@ def _short_timers(request):
     with pytest.MonkeyPatch.context() as patch:
         if mark := request.node.get_closest_marker("timers"):
             patch.setenv("SHOAL_TEST_TIMERS", *mark.args)
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _release_restic():
+    """With SHOAL_RESTIC=release, all tests and their daemons run the restic that a release bundles."""
+    with pytest.MonkeyPatch.context() as patch:
+        if os.environ.get("SHOAL_RESTIC") == "release":
+            patch.setenv("PATH", str(outside.restic("release").parent), prepend=":")
         yield
 
 

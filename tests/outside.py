@@ -61,7 +61,8 @@ def debian_program(package, program):
     """Returns the path of a program of an installed package. `program` is a name or a pattern for an absolute path."""
     found = shutil.which(program) or program.startswith("/") and max(Path("/").glob(program[1:]), default=None)
     path = Path(found or pytest.skip(f"needs the package {package}"))
-    return path.readlink() if str(path.parent) == os.environ["PATH"] else path  # see runner/programs.py
+    declared = re.sub(rf"^{re.escape(str(CACHE))}[^:]*:", "", os.environ["PATH"])  # without SHOAL_RESTIC's directory
+    return path.readlink() if str(path.parent) == declared else path  # see runner/programs.py
 
 
 def conda_program(package, program):
@@ -230,6 +231,29 @@ def shoald_with_haproxy(origin, programs, directory):
     shutil.copy(launcher, directory / "lib/proxy/libexec/haproxy")
     (directory / "lib/proxy/lib").symlink_to(_haproxy_3() / "lib")
     return directory / "bin/shoald"
+
+
+# For parametrising a test or fixture; restic() and shoald_with_restic() take the values.
+RESTICS = ["system", pytest.param("release", marks=pytest.mark.slow)]
+
+
+def restic(origin):
+    """Returns the path of the "system" restic (0.14 on Debian 12), or of the 0.18 that a "release" bundles."""
+    return debian_program("restic", "restic") if origin == "system" else _debian_13_root("restic") / "usr/bin/restic"
+
+
+def shoald_with_restic(origin, programs, directory):
+    """Returns a shoald that runs this restic. It may put a script and links to a build's `programs` in `directory`."""
+    if origin == "system":
+        return programs / "shoald"
+    (directory / "bin").mkdir(parents=True)
+    for program in (programs / "shoal", restic(origin)):
+        (directory / "bin" / program.name).symlink_to(program)
+    script = directory / "bin/shoald"
+    script.write_text(f'#!/bin/sh\nPATH={shlex.quote(str(script.parent))}:$PATH '
+                      f'exec {shlex.quote(str(programs / "shoald"))} "$@"\n')
+    script.chmod(0o755)
+    return script
 
 
 def ufw_root():

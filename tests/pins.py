@@ -46,5 +46,6 @@ DEBIAN_13 = {
     "liblzma5": "5.8",
     "libzstd1": "1.5",
     "pebble": "2.6",
+    "restic": "0.18",
     "ufw": "0.36",
 }
