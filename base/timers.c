@@ -15,6 +15,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_BACKUP_COMMAND] = "backup-command",
 	[TIMER_CERT_CHECK] = "cert-check",
 	[TIMER_CLOCK_CONFIRM] = "clock-confirm",
+	[TIMER_IMAGE_BACKUP] = "image-backup",
 	[TIMER_MANAGER_CALL] = "manager-call",
 	[TIMER_MANAGER_RETRY] = "manager-retry",
 	[TIMER_NO_SESSION_LOG] = "no-session-log",

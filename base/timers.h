@@ -23,6 +23,7 @@ enum timer_id {
 	TIMER_CLOCK_CONFIRM,
 	TIMER_DISK_CHECK,      /* interval at which the data root's disk usage is measured */
 	TIMER_FOLLOW,          /* one second of the intervals of followed stacks */
+	TIMER_IMAGE_BACKUP,    /* time after a deployment until its image is backed up */
 	TIMER_MANAGER_CALL,    /* interval of a manager's attempts to reach lost nodes */
 	TIMER_MANAGER_RETRY,   /* time until a manager that failed to start tries again */
 	TIMER_MOUNT_CALL,      /* time that a user's file system has for an operation */

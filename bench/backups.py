@@ -2,6 +2,7 @@
 `shoal backup run` of a volume, beside plain restic on the same files and a repository with the same keys.
 """
 
+import base64
 import os
 import shutil
 import statistics
@@ -77,3 +78,50 @@ def volume_backup(target: Any) -> Iterator[dict[str, float]]:
 
 MEASURES["volume_backup"] = Measure(volume_backup, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
                                     on_request=True)
+
+
+FIGURES.update({name: ("ms", statistics.median)
+                for name in ("state_backup", "state_backup_images", "image_backup_first")})
+
+
+def state_ms(target: Any, directory: Path) -> float:
+    """Enables backups, which saves the state. Returns the time from the leader's start until nothing is pending."""
+    target.api.ask("PUT", "/backup", {"Repository": str(directory / "shoal"),
+                                      "Password": base64.b64encode(b"benchmark").decode()})
+    start = time.perf_counter()
+    wait_until("the state is saved", lambda: not target.api.ask("GET", "/backup")["SwarmStatePending"],
+               10 * POLL_S, PATIENCE_S)
+    return float(since_ms(start))
+
+
+def state_figures(target: Any, directory: Path) -> dict[str, float]:
+    api = target.api
+    with open(directory / "data", "wb") as data:
+        for _ in range(max(1, target.sizes.megabytes // 10)):
+            data.write(os.urandom(1_000_000))
+    subprocess.run(["tar", "-C", directory, "-cf", directory / "image.tar", "data"], check=True)
+    image = subprocess.run([target.cli, "-H", f"unix://{api.path}", "import", directory / "image.tar"],
+                           capture_output=True, text=True, check=True).stdout.strip()
+    state_ms(target, directory)
+    figures = {"state_backup": state_ms(target, directory)}
+    service = api.service("state-backup", image, 0)
+    figures["image_backup_first"] = state_ms(target, directory)
+    figures["state_backup_images"] = state_ms(target, directory)
+    if not api.ask("GET", "/backup")["Images"][0].get("Snapshot"):
+        raise RuntimeError("the image was not saved")
+    api.remove(service)
+    api.ask("DELETE", "/backup")
+    api.ask("DELETE", f"/images/{image}")
+    return figures
+
+
+def state_backup(target: Any) -> Iterator[dict[str, float]]:
+    """a backup of the swarm's state: without images, with a new one, and with an unchanged one"""
+    while True:
+        with tempfile.TemporaryDirectory(prefix="shoal-bench-backup-", dir="/var/tmp") as directory:
+            figures = state_figures(target, Path(directory))
+        yield figures
+
+
+MEASURES["state_backup"] = Measure(state_backup, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
+                                   on_request=True)

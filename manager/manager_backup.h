@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "manager/rules/image_backups.h"
 #include "manager/rules/maintenance.h"
 #include "model/wire/backup_api.h"
 #include "model/wire/recovery.h"

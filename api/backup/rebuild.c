@@ -1,12 +1,13 @@
 /*
  * Restores the swarm's state from the repository, and reports the slots that are to be restored.
  *
- * The state is decrypted only in memory. In a swarm that was rebuilt already, the request changes
- * nothing and reports the remaining slots, so that a client can continue.
+ * The state is decrypted only in memory. In a swarm that was rebuilt already, the request only
+ * loads missing images and reports the remaining slots, so that a client can continue.
  */
 #include "api/backup/rebuild.h"
 
 #include "api/backup/access.h"
+#include "api/backup/rebuild_images.h"
 #include "api/cluster/backup.h"
 #include "api/error.h"
 #include "base/limits/swarm/raft.h"
@@ -37,6 +38,12 @@ static void swarm_restore(struct backup_request *b)
 	b->swarm->restore(b->swarm->arg, &request, swarm_restored, b);
 }
 
+/* The images come first, so that the first tasks find them. */
+static void key_added(struct backup_request *b)
+{
+	rebuild_images_load(b, swarm_restore);
+}
+
 static void state_prepare(struct backup_request *b)
 {
 	struct swarm_restore request = api_restore_options(b->r);
@@ -48,10 +55,11 @@ static void state_prepare(struct backup_request *b)
 		return;
 	}
 	rebuild_describe(b->state, &b->snapshots, !request.take_over, &b->report);
+	rebuild_images_describe(b, b->state);
 	if (request.dry_run)
 		swarm_restore(b);
 	else
-		backup_access_add_key(b, swarm_restore);
+		backup_access_add_key(b, key_added);
 }
 
 static int state_feed(void *load, const void *p, size_t n, struct err *e)
@@ -115,6 +123,11 @@ static void rebuild_opened(struct backup_request *b)
 
 /* ---- Continuing ---- */
 
+static void report_reply(struct backup_request *b)
+{
+	api_reply_table(b->r, 200, &rebuild_report_table, &b->report);
+}
+
 static void remaining_reply(struct backup_request *b)
 {
 	struct manager *m = api_manager(b->r);
@@ -122,7 +135,8 @@ static void remaining_reply(struct backup_request *b)
 
 	if (stored && str_same(stored->repository.id, b->access.repository.id)) {
 		rebuild_describe(manager_store(m), &b->snapshots, false, &b->report);
-		api_reply_table(b->r, 200, &rebuild_report_table, &b->report);
+		rebuild_images_describe(b, manager_store(m));
+		rebuild_images_load(b, report_reply);
 	} else if (m) {
 		api_reply_fail(b->r, -EAGAIN, NOT_FRESH);
 	}

@@ -4,6 +4,7 @@
 #include "api/backup/request.h"
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_restic_image.h"
 #include "api/error.h"
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
@@ -18,6 +19,8 @@ static void request_gone(struct api_req *r)
 
 	if (b->restic)
 		engine_restic_cancel(b->restic);
+	if (b->image_run)
+		engine_restic_image_cancel(b->image_run);
 }
 
 static void request_free(void *state)

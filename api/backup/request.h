@@ -21,6 +21,8 @@ struct backup_request {
 	struct restic_snapshots snapshots;
 	struct store *state; /* of a rebuild */
 	struct rebuild_report report;
+	size_t images_done; /* of the report's */
+	struct restic_image_run *image_run;
 
 	struct buf output; /* of the latest command */
 	int status;        /* of that command, if it is the error that was expected */

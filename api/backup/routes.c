@@ -53,7 +53,8 @@ static void repository_inspect_ready(struct api_req *r, struct manager *m)
 	if (store_repository(s))
 		api_reply_table(r, 200, &repository_view_table,
 				&(struct repository_view){*store_repository(s),
-							  maintenance_state_is_pending(s)});
+							  maintenance_state_is_pending(s) ||
+								  image_backups_are_pending(s)});
 	else
 		api_reply_fail(r, -ENOENT, REPOSITORY_MISSING);
 }

@@ -11,6 +11,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/backup_access.h"
+#include "cli/swarm/backup_images.h"
 #include "cli/text.h"
 #include "model/wire/backup_api.h"
 
@@ -43,6 +44,8 @@ static int state_await(struct cli *c, struct repository_view *v, struct err *e)
 	if (rc == 0 && v->r.state.error)
 		return err_set(e, -EIO, "the leader cannot back up the swarm's state: %s",
 			       v->r.state.error);
+	if (rc == 0)
+		backup_images_warn(c, &v->r);
 	return rc;
 }
 
@@ -111,6 +114,7 @@ int cli_backup_status(struct cli *c, const struct flags *f)
 		run_print(c, "Swarm state:", v.r.state.succeeded, v.r.state.error);
 		run_print(c, "Retention:", v.r.prune.succeeded, v.r.prune.error);
 		run_print(c, "Pruned:", v.r.pruned, NULL);
+		backup_images_print(c, &v.r);
 	}
 	table_done(&repository_view_table, &v);
 	return 0;

@@ -6,6 +6,7 @@
 #include "cli/call.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/backup_access.h"
+#include "cli/swarm/backup_images.h"
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
 #include "model/wire/backup_api.h"
@@ -56,11 +57,6 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 	(void)fputc('\n', c->out);
 	LIST_EACH (s, &r->slots)
 		rebuild_slot_print(c, s);
-	report_names(c, "These images came from no registry: ", &r->images);
-	if (r->images.n)
-		(void)fputs(
-			"Load them, or build them again and run `shoal service update --force`.\n",
-			c->out);
 	if (flag_true(f, "take-over"))
 		(void)fputs("If a slot is still on a lost node, remove that node with `shoal node "
 			    "rm --force`, and repeat this command to restore the slot.\n",
@@ -128,6 +124,7 @@ int cli_backup_rebuild(struct cli *c, const struct flags *f)
 	if (backup_access_send(c, f, "POST", &path, &rebuild_report_table, &report, &e) < 0)
 		return cli_fail(c, &e);
 	rebuild_print(c, f, &report);
+	status = rebuild_images_print(c, &report, flag_true(f, "dry-run"));
 	if (report_unlock_key(c, f, &(struct recovery_report){.auto_lock = report.auto_lock}, &e) <
 	    0)
 		status = cli_fail(c, &e);

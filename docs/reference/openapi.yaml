@@ -938,7 +938,8 @@ paths:
       description: |
         Restores the swarm's state as `POST /swarm/restore` does, and enables backups with the given access. The slots
         in the response wait for their volumes: send `POST /services/{id}/restore` for each that has a snapshot and is
-        not being restored. In a swarm that was rebuilt already, it changes nothing and lists the remaining slots.
+        not being restored. In a swarm that was rebuilt already, it only loads missing images and lists the remaining
+        slots.
       parameters:
         - name: snapshot
           in: query
@@ -3140,7 +3141,19 @@ components:
             Location: {type: string}
             ID: {type: string}
         SwarmState: {$ref: "#/components/schemas/RepositoryRun"}
-        SwarmStatePending: {type: boolean, description: The swarm's state is about to be backed up.}
+        SwarmStatePending: {type: boolean, description: The swarm's state or one of its images is about to be backed up.}
+        Images:
+          type: array
+          description: The services' images that came from no registry.
+          items:
+            type: object
+            required: [ID, Name]
+            properties:
+              ID: {type: string}
+              Name: {type: string}
+              Snapshot: {type: string, description: Absent until the image is saved.}
+              EndedAt: {type: string, format: date-time, description: Of the latest attempt.}
+              Error: {type: string, description: Why the latest attempt failed.}
         Prune: {$ref: "#/components/schemas/RepositoryRun"}
         PrunedAt: {type: string, format: date-time, description: When the space of removed snapshots was last freed.}
         RebuiltFrom: {type: array, items: {type: string}, description: The IDs of the swarms that preceded this one.}
@@ -3184,6 +3197,19 @@ components:
               OtherHistory: {type: boolean, description: The slot also has snapshots of other volumes.}
               Restoring: {type: boolean}
         LocalImages: {type: array, items: {type: string}, description: The images that came from no registry.}
+        Images:
+          type: array
+          description: The images from no registry that the services' current and last good versions need.
+          items:
+            type: object
+            required: [ID, Name]
+            properties:
+              ID: {type: string}
+              Name: {type: string}
+              Snapshot: {type: string, description: Absent if the repository lacks the image. A dry run does not read it.}
+              Present: {type: boolean, description: The node has the image now. A dry run does not check.}
+              Loaded: {type: boolean, description: This request has loaded it from the snapshot.}
+              Error: {type: string, description: Why it could not be loaded.}
         AutoLock: {type: boolean}
     SlotRequestResult:
       type: object

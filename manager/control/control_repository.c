@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "manager/control/control.h"
 #include "manager/rules/maintenance.h"
+#include "model/swarm/image_backup.h"
 
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e)
 {
@@ -25,6 +26,8 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 	next.state_key = given->state_key;
 	/* Without the results of earlier runs, the leader backs up the state at once. */
 	next.state = next.prune = (struct repository_run){0};
+	if (old && !str_same(old->repository.id, given->repository.id))
+		next.images = NULL;
 	if (old && !str_same(old->repository.id, given->repository.id))
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("earlier snapshots stay in %s; back up each service again with "
@@ -71,6 +74,10 @@ int control_repository_result(struct control *c, const struct control_request *r
 	next = object_clone(&old->o);
 	run_record(&next->state, &r->repository->state);
 	run_record(&next->prune, &r->repository->prune);
+	if (r->repository->images && !r->repository->state.error) {
+		table_free(&image_backups_table, next->images);
+		next->images = table_dup(&image_backups_table, r->repository->images);
+	}
 	if (r->repository->pruned)
 		next->pruned = r->repository->pruned;
 	if (r->repository->highest_date) {

@@ -160,6 +160,11 @@ static const struct {
 		 "backup ls` with `restic forget ID`, and run `shoal backup run` for their "
 		 "services.",
 		 false},
+	[PROBLEM_IMAGE_NOT_SAVED] = {"image-not-saved",
+				     "Shoal tries again. If the image is lost or its service does "
+				     "not share it, load it "
+				     "on the leader, or deploy one from a registry.",
+				     false},
 	[PROBLEM_STANDBY_MISSING] = {"standby-missing",
 				     "`shoal service data` shows the progress. A standby needs "
 				     "another active node that could run the task.",

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/problems/follow_problems.h"
+#include "manager/problems/image_backup_problems.h"
 #include "manager/problems/image_problems.h"
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
@@ -308,6 +309,7 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 			managers_problems(s->managers, &s->sink);
 			route_problems(s->view, NULL, s->now_ns, &s->sink);
 			repository_problems(s->view, s->now_ns, &s->sink);
+			image_backup_problems(s->view, &s->sink);
 		}
 		s->kind = KIND_SERVICE;
 		store_walk_kind(&s->walk, s->view, s->kind);

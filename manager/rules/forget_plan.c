@@ -4,6 +4,7 @@
 #include "manager/rules/forget_plan.h"
 
 #include "base/str.h"
+#include "manager/rules/image_backups.h"
 #include "model/swarm/snapshot_retention.h"
 
 static const struct retention state_retention = {.last = 10, .daily = 14, .monthly = 6};
@@ -18,6 +19,19 @@ static void ids_sort(struct strs *ids)
 static bool ids_have(const struct strs *ids, const char *id)
 {
 	return ids->n && bsearch(&id, ids->v, ids->n, sizeof *ids->v, str_order);
+}
+
+static void plan_images_read(struct forget_plan *p, const struct store *s)
+{
+	const struct image_backups *records = store_repository(s)->images;
+	CLEANUP(needed_images_done) struct needed_images needed = {0};
+
+	needed_images_find(s, &needed);
+	LIST_EACH (image, &needed)
+		strmap_set(&p->images, image->id, "");
+	for (size_t i = 0; records && i < records->all.n; i++)
+		strmap_set(&p->images, records->all.v[i].id,
+			   str_or_empty(records->all.v[i].snapshot));
 }
 
 void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,
@@ -44,6 +58,7 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 						     xstrdup(d->stack), d->slot, keep};
 	}
 	ids_sort(&p->spared);
+	plan_images_read(p, s);
 	if (p->slots.n)
 		qsort(p->slots.v, p->slots.n, sizeof *p->slots.v, str_order);
 }
@@ -58,6 +73,7 @@ void forget_plan_done(struct forget_plan *p)
 	free(p->slots.v);
 	free(p->swarm);
 	strs_done(&p->spared);
+	strmap_done(&p->images);
 	*p = (struct forget_plan){0};
 }
 
@@ -116,6 +132,34 @@ static void history_forget(const struct forget_plan *p, const struct restic_snap
 }
 
 /*
+ * Adds the swarm's snapshots of images that neither the store nor a remaining state of any swarm
+ * needs, and those that duplicate a recorded one. `ret` has the other removals, in sorted order.
+ */
+static void images_forget(const struct forget_plan *p, const struct restic_snapshots *list,
+			  struct strs *ret)
+{
+	CLEANUP(strs_done) struct strs needs = {0}, recorded = {0};
+
+	LIST_EACH (s, list)
+		for (size_t i = 0; i < s->needs.n && !ids_have(ret, s->id); i++)
+			strs_add(&needs, s->needs.v[i]);
+	LIST_EACH (s, &list->images)
+		if (str_same(s->id, strmap_get(&p->images, s->image)))
+			strs_add(&recorded, s->image);
+	ids_sort(&needs);
+	ids_sort(&recorded);
+	LIST_EACH (s, &list->images) {
+		const char *snapshot = strmap_get(&p->images, s->image);
+		auto_free char *value = restic_needs_value(s->image);
+		bool kept = ids_have(&recorded, s->image) ? str_same(s->id, snapshot)
+							  : snapshot || ids_have(&needs, value);
+
+		if (!kept && str_same(s->swarm, p->swarm))
+			strs_add(ret, s->id);
+	}
+}
+
+/*
  * A retention applies only to the history that has a new snapshot. Earlier ones may be those of a
  * removed service with the same name, whose retention was longer.
  */
@@ -137,5 +181,7 @@ void forget_plan_apply(const struct forget_plan *p, const struct restic_snapshot
 		if (keep)
 			history_forget(p, own + first, end - first, keep, ret);
 	}
+	ids_sort(ret);
+	images_forget(p, list, ret);
 	ids_sort(ret);
 }

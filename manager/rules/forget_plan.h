@@ -20,7 +20,8 @@ struct forget_plan {
 	char *swarm;
 	int64_t now_ns;
 	LIST_OF(struct forget_slot) slots;
-	struct strs spared; /* the slots' latest snapshots, and those that restores need */
+	struct strs spared;   /* the slots' latest snapshots, and those that restores need */
+	struct strmap images; /* the IDs that the store needs or records, with snapshots or "" */
 };
 
 /* `snapshots` are the IDs from maintenance_forget_due(). */

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "manager/ca/certify.h"
+#include "manager/rules/image_backups.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/pinning.h"
 #include "manager/share/tracker.h"
@@ -166,6 +167,13 @@ static bool node_may_have(const struct store *store, const char *node, const cha
 	return node_prepares(store, node, ref);
 }
 
+/* The leader may also download an image in order to save it in the backup repository. */
+static bool leader_may_have(const struct sharing *h, const char *node, const char *ref)
+{
+	return str_same(node, manager_self(h->manager)) &&
+	       image_backups_may_download(manager_store(h->manager), ref);
+}
+
 /* Passes a node's request on to the managers' agents. Workers are too many to ask. */
 static void originals_request(struct sharing *h, const struct share_report *r)
 {
@@ -208,7 +216,8 @@ static void report_track(struct sharing *h, struct share_report *r)
 		originals_respond(h, n, r);
 		return;
 	}
-	if (r->state == SHARE_PENDING && !node_may_have(store, r->node, r->name.ref)) {
+	if (r->state == SHARE_PENDING && !node_may_have(store, r->node, r->name.ref) &&
+	    !leader_may_have(h, r->node, r->name.ref)) {
 		order_registry(h, r);
 		r->state = SHARE_LACKS;
 	}

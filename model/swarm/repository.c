@@ -4,6 +4,7 @@
 #include "model/swarm/repository.h"
 
 #include "base/str.h"
+#include "model/swarm/image_backup.h"
 
 #define T struct repository
 static const struct field repository_fields[] = {
@@ -59,6 +60,7 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_STR(T, 16, rebuilt_from, NULL, 0),
 	FIELD_STR(T, 17, highest_dated, NULL, 0),
 	FIELD_I64(T, 18, highest_date, NULL, 0), /* not a time that follows the swarm's clock */
+	FIELD_PTR(T, 19, images, "Images", FIELD_OMIT, image_backups),
 };
 #undef T
 TABLE_DEFINE(swarm_repository, swarm_repository_fields, TABLE_REST(swarm_repository));

@@ -63,6 +63,7 @@ struct swarm_repository {
 	/* This swarm's snapshot with the highest date as of the latest listing, and that date. */
 	char *highest_dated;
 	int64_t highest_date;
+	struct image_backups *images; /* see image_backup.h; NULL if it has never needed any */
 	struct table_rest *rest;
 };
 extern const struct table swarm_repository_table;

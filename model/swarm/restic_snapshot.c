@@ -12,6 +12,8 @@
 #define NUMBER_DIGITS 18
 #define BOOT_DIGITS 8
 #define UPTIME_DIGITS 9
+#define NEEDS_DIGITS 16
+#define IMAGE_ID_PREFIX "sha256:"
 
 /* One snapshot as restic prints it. */
 struct listed {
@@ -73,10 +75,36 @@ static void series_read(struct restic_snapshot *s, struct listed *l)
 	}
 	qsort(l->tags.v, l->tags.n, sizeof *l->tags.v, str_order);
 	STRS_EACH (tag, &l->tags)
-		if (!str_has_prefix(tag, RESTIC_TAG_SEQUENCE) &&
-		    !str_has_prefix(tag, RESTIC_TAG_UPTIME))
+		if (s->is_state && str_has_prefix(tag, RESTIC_TAG_NEEDS))
+			strs_add(&s->needs, tag + strlen(RESTIC_TAG_NEEDS));
+		else if (!str_has_prefix(tag, RESTIC_TAG_SEQUENCE) &&
+			 !str_has_prefix(tag, RESTIC_TAG_UPTIME))
 			(void)buf_addf(&series, "%s,", tag);
 	s->series = xstrdup(buf_text(&series));
+}
+
+char *restic_needs_value(const char *image)
+{
+	return xasprintf("%.*s", NEEDS_DIGITS,
+			 str_has_prefix(image, IMAGE_ID_PREFIX) ? image + strlen(IMAGE_ID_PREFIX)
+								: image);
+}
+
+static void image_add(struct restic_snapshots *list, struct listed *l)
+{
+	const char *image = str_or_empty(tag_value(l, RESTIC_TAG_IMAGE));
+
+	if (str_has_prefix(image, IMAGE_ID_PREFIX) &&
+	    restic_id_is_valid(image + strlen(IMAGE_ID_PREFIX)))
+		*LIST_ADD(&list->images) = (struct restic_image){TAKE_PTR(l->id), l->time,
+								 TAKE_PTR(l->host), xstrdup(image)};
+}
+
+static int image_order(const void *left, const void *right)
+{
+	const struct restic_image *a = left, *b = right;
+
+	return a->time == b->time ? strcmp(a->id, b->id) : a->time < b->time ? -1 : 1;
 }
 
 static void snapshot_add(struct restic_snapshots *list, struct listed *l)
@@ -91,6 +119,8 @@ static void snapshot_add(struct restic_snapshots *list, struct listed *l)
 	if (!restic_id_is_valid(l->id) || !consists_of(l->host, NAME_CHARACTERS) ||
 	    !strs_has(&l->tags, RESTIC_TAG_SHOAL))
 		return;
+	if (!is_state && !service)
+		image_add(list, l);
 	if (!is_state &&
 	    (!consists_of(service, NAME_CHARACTERS) || !consists_of(history, NAME_CHARACTERS) ||
 	     !is_number(slot, NUMBER_DIGITS) || (stack && !*stack)))
@@ -201,6 +231,8 @@ int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots
 			*LIST_ADD(&parents) = TAKE_PTR(l.parent);
 		table_done(&listed_table, &l);
 	}
+	if (ret->images.n)
+		qsort(ret->images.v, ret->images.n, sizeof *ret->images.v, image_order);
 	if (!ret->n)
 		return 0;
 	sequences_derive(ret, &parents);
@@ -218,7 +250,14 @@ void restic_snapshots_done(struct restic_snapshots *list)
 		free(s->history);
 		free(s->series);
 		strs_done(&s->volumes);
+		strs_done(&s->needs);
 	}
+	LIST_EACH (s, &list->images) {
+		free(s->id);
+		free(s->swarm);
+		free(s->image);
+	}
+	free(list->images.v);
 	free(list->v);
 	*list = (struct restic_snapshots){0};
 }

@@ -5,6 +5,9 @@
  * history=HASH and possibly stack=STACK. One of the swarm's state has shoal and swarm-state.
  * Unless an older release took them, both kinds also have sequence=N and uptime=BOOT-SECONDS.
  * docs/design/volumes.md explains the order.
+ *
+ * One of an image has shoal and image=ID, and no number. Releases that do not know this kind omit
+ * it, because it is neither a slot's nor a state's.
  */
 #pragma once
 
@@ -26,6 +29,11 @@
 #define RESTIC_TAG_SEQUENCE "sequence="
 /* The start of the host's boot ID, and the seconds since that boot. They reveal a clock's steps. */
 #define RESTIC_TAG_UPTIME "uptime="
+#define RESTIC_TAG_IMAGE "image="
+/* A state has this tag for each image that it needs, with the first digits of the image's ID. */
+#define RESTIC_TAG_NEEDS "needs="
+/* The only file in a snapshot of an image, as `docker save` writes it. */
+#define RESTIC_IMAGE_FILE "image.tar"
 /* A slot's snapshot has one path for each volume: RESTIC_VOLUMES/NAME. */
 #define RESTIC_VOLUMES "/volumes"
 #define RESTIC_ID_LEN 64
@@ -43,11 +51,21 @@ struct restic_snapshot {
 	char *series;      /* its other tags; a retention applies to each series separately */
 	uint32_t boot;     /* 0 if it and the uptime are unknown */
 	uint32_t uptime_s;
+	struct strs needs; /* of a state: the values of those tags */
+};
+
+/* A snapshot that claims to have an image. Only loading it proves that. */
+struct restic_image {
+	char *id;
+	int64_t time;
+	char *swarm;
+	char *image; /* the image's ID */
 };
 
 struct restic_snapshots {
 	struct restic_snapshot *v; /* in the order in which they were taken */
 	size_t n;
+	LIST_OF(struct restic_image) images; /* by date; `v` has none of these */
 };
 
 /* Parses the list, and omits snapshots that Shoal did not create or whose tags are invalid. */
@@ -61,6 +79,9 @@ int restic_snapshot_order(const void *left, const void *right);
  * must have all snapshots of the repository. The caller frees it.
  */
 char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_ns);
+/* Returns the tag with which a state names an image's ID, without its prefix. The caller frees it.
+ */
+char *restic_needs_value(const char *image);
 /* Returns whether a line of restic's stderr reports that its listing lacks a snapshot. */
 bool restic_line_reports_omission(const char *line);
 /* Returns whether `id` is the full ID of a snapshot or repository. It accepts NULL. */

@@ -52,4 +52,5 @@
 #define FEATURE_LAST_COPY 9u      /* the standby copy that follows a clean stop */
 #define FEATURE_KEPT_RESTORE 9u   /* restoring a slot from its kept volumes */
 #define FEATURE_KEEP_DELAY 9u     /* a shorter retention of backups that waits */
+#define FEATURE_IMAGE_BACKUPS 9u  /* images in the backup repository */
 #define FEATURE_LEVEL 9u          /* the level of this version */

@@ -3,6 +3,8 @@
  */
 #include "model/wire/backup_api.h"
 
+#include "model/swarm/image_backup.h"
+
 #define T struct repository_access
 static const struct field repository_access_fields[] = {
 	FIELD_STR(T, 0, url, "Repository", 0),
@@ -22,6 +24,7 @@ static const struct field repository_view_fields[] = {
 	FIELD_BOOL(T, 0, state_pending, "SwarmStatePending", 0),
 	FIELD_OBJ(T, 0, r.prune, "Prune", 0, repository_run),
 	FIELD_TIME(T, 0, r.pruned, "PrunedAt", FIELD_OMIT),
+	FIELD_PTR(T, 0, r.images, "Images", FIELD_OMIT, image_backups),
 	FIELD_STRS(T, 0, r.origins, "RebuiltFrom", FIELD_OMIT),
 };
 #undef T
@@ -40,6 +43,7 @@ static const struct field restic_snapshot_fields[] = {
 	FIELD_STRS(T, 0, volumes, "Volumes", FIELD_OMIT),
 	FIELD_U64(T, 0, sequence, "Sequence", FIELD_OMIT),
 	FIELD_STR(T, 0, series, NULL, 0),
+	FIELD_STRS(T, 0, needs, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(restic_snapshot, restic_snapshot_fields);
@@ -60,12 +64,26 @@ static const struct field rebuild_slot_fields[] = {
 #undef T
 static TABLE_DEFINE(rebuild_slot, rebuild_slot_fields);
 
+#define T struct rebuild_image
+static const struct field rebuild_image_fields[] = {
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STRS(T, 0, tags, NULL, 0),
+	FIELD_STR(T, 0, snapshot, "Snapshot", FIELD_OMIT),
+	FIELD_BOOL(T, 0, present, "Present", FIELD_OMIT),
+	FIELD_BOOL(T, 0, loaded, "Loaded", FIELD_OMIT),
+	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),
+};
+#undef T
+static TABLE_DEFINE(rebuild_image, rebuild_image_fields);
+
 #define T struct rebuild_report
 static const struct field rebuild_report_fields[] = {
 	FIELD_PTR(T, 0, state, "State", FIELD_OMIT, restic_snapshot),
 	FIELD_PTR(T, 0, swarm, "Swarm", FIELD_OMIT, recovery_report),
 	FIELD_LIST(T, 0, slots, "Slots", 0, rebuild_slot),
 	FIELD_STRS(T, 0, images, "LocalImages", 0),
+	FIELD_LIST(T, 0, needed, "Images", FIELD_OMIT, rebuild_image),
 	FIELD_BOOL(T, 0, auto_lock, "AutoLock", 0),
 };
 #undef T

@@ -18,7 +18,8 @@ extern const struct table repository_access_table;
 
 struct repository_view {
 	struct swarm_repository r;
-	bool state_pending; /* the swarm's state is about to be backed up */
+	bool state_pending; /* the swarm's state, or an image that it needs, is about to be backed
+			       up */
 };
 extern const struct table repository_view_table;
 
@@ -38,12 +39,23 @@ struct rebuild_slot {
 	bool restoring;                   /* an earlier request has started its restore */
 };
 
+/* An image that came from no registry, and that the rebuilt swarm may run. */
+struct rebuild_image {
+	char *id, *name;
+	struct strs tags; /* those that it gets, unless other images have them */
+	char *snapshot;   /* NULL if the repository lacks it */
+	bool present;     /* the node has it now; a dry run does not check */
+	bool loaded;      /* this request has loaded it from the snapshot */
+	char *error;      /* why it could not */
+};
+
 struct rebuild_report {
 	/* These two are NULL if the swarm had been rebuilt already. */
 	struct restic_snapshot *state;
 	struct recovery_report *swarm;
 	LIST_OF(struct rebuild_slot) slots;
 	struct strs images; /* those that came from no registry */
+	LIST_OF(struct rebuild_image) needed;
 	bool auto_lock;
 };
 extern const struct table rebuild_report_table;

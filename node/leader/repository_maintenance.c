@@ -17,6 +17,8 @@
 #include "base/str.h"
 #include "manager/member/member.h"
 #include "manager/rules/forget_plan.h"
+#include "manager/rules/image_backups.h"
+#include "node/leader/image_saver.h"
 
 #define CHECK_MS 250 /* after a change of the store */
 
@@ -37,6 +39,7 @@ struct maintenance_job {
 	struct err listing_error; /* why the list is incomplete */
 	struct forget_plan plan;
 	struct strs forgotten; /* the IDs that the plan removes */
+	struct strs images;    /* the IDs of the listed snapshots of images */
 	char *sequence;        /* the argument with the next snapshot's number */
 
 	struct restic *restic;
@@ -51,6 +54,7 @@ struct repository_maintenance {
 	bool soon;         /* the timer fires within CHECK_MS */
 	int64_t resume_ns; /* no job begins earlier */
 	struct maintenance_job *job;
+	struct image_saver *saver;
 };
 
 static void maintenance_arm(struct repository_maintenance *mt, uint64_t delay_ms)
@@ -81,6 +85,8 @@ static void job_drop(struct maintenance_job *j)
 	free(j->sequence);
 	strs_done(&j->snapshots);
 	strs_done(&j->forgotten);
+	strs_done(&j->images);
+	table_free(&image_backups_table, j->result.images);
 	forget_plan_done(&j->plan);
 	buf_done(&j->listed);
 	buf_done(&j->input);
@@ -151,6 +157,18 @@ static void job_plan_forget(struct maintenance_job *j)
 		job_record(j, NULL);
 }
 
+/* Tags the state with the images that it needs, and has those saved that the repository lacks. */
+static void job_plan_images(struct maintenance_job *j, struct strs *args)
+{
+	j->result.images = image_backups_for_state(manager_store(j->maintenance->manager),
+						   j->listing_error.code ? NULL : &j->images);
+	for (size_t i = 0; j->result.images && i < j->result.images->all.n; i++) {
+		auto_free char *value = restic_needs_value(j->result.images->all.v[i].id);
+
+		*LIST_ADD(args) = xasprintf("--tag=" RESTIC_TAG_NEEDS "%s", value);
+	}
+}
+
 /* Plans the backup of the state. After an incomplete listing, it gets no number. */
 static void job_plan_state(struct maintenance_job *j)
 {
@@ -163,6 +181,7 @@ static void job_plan_state(struct maintenance_job *j)
 	strs_add(args, "--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE);
 	if (j->sequence)
 		strs_add(args, j->sequence);
+	job_plan_images(j, args);
 	engine_restic_date_add(args, world_wall_ns(manager_world(j->maintenance->manager)));
 	strs_add(args, "--stdin");
 	strs_add(args, "--stdin-filename=" REPOSITORY_STATE_FILE);
@@ -190,6 +209,8 @@ static void job_evaluate(void *arg)
 							    &list, &j->listing_error) < 0)
 		return;
 	j->sequence = restic_sequence_argument(&list, j->plan.now_ns);
+	LIST_EACH (s, &list.images)
+		strs_add(&j->images, s->id);
 	if (j->run == &result->prune)
 		forget_plan_apply(&j->plan, &list, &j->forgotten);
 	result->highest_date = 1; /* the result is valid even if there is no snapshot */
@@ -318,7 +339,7 @@ static void maintenance_choose(struct repository_maintenance *mt, const struct s
 			       int64_t now)
 {
 	struct strs snapshots = {0};
-	int64_t state = maintenance_state_due(s, now),
+	int64_t state = image_backups_need_state(s) ? 0 : maintenance_state_due(s, now),
 		forget = maintenance_forget_due(s, now, &snapshots);
 	int64_t due = MIN_OF(state, forget);
 	struct strs *args;
@@ -362,7 +383,7 @@ static void maintenance_fire(struct world_timer *t)
 	mt->soon = false;
 	if (mt->job && (!job_is_current(mt->job) || job_must_yield(mt->job, manager_store(m))))
 		job_drop(mt->job);
-	if (!mt->job && store_repository(manager_store(m)))
+	if (!mt->job && !image_saver_step(mt->saver) && store_repository(manager_store(m)))
 		maintenance_choose(mt, manager_store(m), manager_now_ns(m));
 	else if (mt->job && !mt->job->restic && !mt->job->evaluating && !mt->job->call)
 		job_advance(mt->job);
@@ -371,8 +392,14 @@ static void maintenance_fire(struct world_timer *t)
 /* Schedules a check of the store, unless one is about to happen or there is nothing to maintain. */
 static void maintenance_wake(struct repository_maintenance *mt)
 {
-	if (!mt->soon && (mt->job || store_count(manager_store(mt->manager), KIND_REPOSITORY)))
+	if (!mt->soon && (mt->job || image_saver_is_busy(mt->saver) ||
+			  store_count(manager_store(mt->manager), KIND_REPOSITORY)))
 		maintenance_arm(mt, CHECK_MS);
+}
+
+static void maintenance_on_saver(void *arg)
+{
+	maintenance_arm(arg, 0);
 }
 
 static void maintenance_on_applied(void *arg, uint64_t version, bool swapped)
@@ -388,6 +415,7 @@ struct repository_maintenance *repository_maintenance_start(struct manager *m,
 	*mt = (struct repository_maintenance){
 		.manager = m,
 		.engine = engine,
+		.saver = image_saver_new(m, engine, maintenance_on_saver, mt),
 		.watch = {.applied = maintenance_on_applied, .arg = mt},
 		.timer.fire = maintenance_fire};
 	store_watch_add(manager_store(m), &mt->watch);
@@ -399,6 +427,7 @@ void repository_maintenance_stop(struct repository_maintenance *mt)
 {
 	if (mt->job)
 		job_drop(mt->job);
+	image_saver_free(mt->saver);
 	store_watch_remove(manager_store(mt->manager), &mt->watch);
 	world_timer_stop(manager_world(mt->manager), &mt->timer);
 	free(mt);

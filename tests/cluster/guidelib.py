@@ -133,7 +133,7 @@ class Servers(Hosts):
         self.run(node, "sh", self.tree(version) / "install.sh")
 
     def copy_home(self, source, node, name):
-        """Copies a directory into the home directory of `admin`."""
+        """Copies a file or directory into the home directory of `admin`."""
         self.sh(node, f"cp -r {source} /home/admin/{name}; chown -R admin /home/admin/{name}")
 
     def switch_off(self, *nodes):

@@ -46,10 +46,10 @@ class Repository:
         ok(swarm, node, "backup", "enable", *self.flags)
         return self
 
-    def restic(self, *argv, password=None):
+    def restic(self, *argv, password=None, stdin=subprocess.DEVNULL):
         done = subprocess.run(["restic", "--no-cache", "--repo", self.path, "--password-file",
                                password or self.password, *argv],
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=LONG_S, check=False)
+                              stdin=stdin, capture_output=True, timeout=LONG_S, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout
 

@@ -44,7 +44,6 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     use("m1")
     reader.prepare(f"""
         shoal import -c 'CMD ["/start"]' {outside.postgres_archive(swarm.base / "db.tar")} db:1
-        shoal save db:1 | shoal -H unix://{swarm.socket("w3")} load
         shoal -H unix://{swarm.socket("w3")} swarm leave
         shoal node rm --force w3
         echo secret >password

@@ -77,7 +77,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     # The database needs a worker, so its restore waits. The client and the daemon are interrupted meanwhile.
     said = ok(swarm, "m2", "backup", "rebuild", *flags, "--detach")
     assert unlock_key in said and "shoal swarm join-token" in said
-    assert "scratch.1 has no backup, and waits" in said and f"from no registry: {IMAGE}" in said
+    assert "scratch.1 has no backup, and waits" in said and f"Image {IMAGE} (" in said
     swarm.wait_running("m2", "shop_web", 1, LONG_S)
     data = ("service", "data", "--format={{.Node}}|{{.LastBackup}}|{{.Operation}}", "shop_db")
     assert ok(swarm, "m2", *data) == "(removed)||restore: waiting for a node\n"
@@ -129,7 +129,8 @@ def test_of_several_swarms_the_user_chooses_and_a_rebuilt_one_can_be_rebuilt(swa
     assert "choose one with --snapshot" in fails(swarm, "m2", "backup", "restore", "db")
 
     wait_for("a backup of the state", lambda: not swarm.get("m2", "/backup")["SwarmStatePending"], LONG_S)
-    own = json.loads(repository.restic("snapshots", "--json", "--host", swarm.get("m2", "/swarm")["ID"]))
+    own = json.loads(repository.restic("snapshots", "--json", "--tag=swarm-state", "--host",
+                                       swarm.get("m2", "/swarm")["ID"]))
     swarm.tool("crash", "m2")
     db.log.write_text("")
     ok(swarm, "m3", "backup", "rebuild", *repository.flags, "--snapshot", own[-1]["id"])

@@ -2,8 +2,8 @@
 Runs the eight pages of docs/guide as they are printed, with pebble as the CA and Chromium as the visitor.
 SeaweedFS is the S3 provider. Between the servers, only the ports that the guide lists are open.
 
-The hosts have no registry or mirror, so the base images are made from Debian's packages, and loaded on the three
-servers that build the application. BusyBox stands in for nginx.
+The hosts have no registry or mirror, so the base images are made from Debian's packages, and loaded on the
+server that builds the application. BusyBox stands in for nginx.
 """
 
 import json
@@ -42,9 +42,6 @@ def build_base_images(swarm, directory):
     for tag, text in IMAGES.items():
         (directory / "Dockerfile").write_text(text)
         shoal(swarm, "m1", "build", "--tag", tag, directory)
-    shoal(swarm, "m1", "save", "--output", swarm.base / "base.tar", *IMAGES)
-    for node in "m5", "m7":
-        shoal(swarm, node, "load", "--input", swarm.base / "base.tar")
     shoal(swarm, "m1", "load", "--input", write_image("nginx:alpine", swarm.base / "nginx.tar", "sh", "-c", NGINX))
 
 
@@ -151,11 +148,17 @@ def lose_the_quorum(swarm, admin, ca):
     assert LATER_ENTRY in entries(admin), "the backup before the upgrade has it"
 
 
+def copy_keys(swarm, node):
+    """Gives a new server the two files that a rebuild needs, and none of the application's source."""
+    for name in "backup-password", "s3.env":
+        swarm.copy_home(swarm.base / "home-m1/admin/guestbook" / name, node, name)
+
+
 def lose_everything(swarm, admin, ca):
     swarm.switch_off("m1")
     point(ca, "m5")
     swarm.install("m5", swarm.newer)
-    swarm.copy_home(swarm.base / "home-m1/admin/guestbook", "m5", "guestbook")
+    copy_keys(swarm, "m5")
     admin.log_in("m5")
     admin.follow("node add")
     assert LATER_ENTRY in entries(admin)
@@ -167,14 +170,14 @@ def lose_everything(swarm, admin, ca):
 def lose_the_manager_of_two(swarm, admin, ca):
     admin.follow("backup run")
     earlier = {s["ID"] for s in snapshots(swarm, "m5")}
-    admin.follow("cd ")
+    admin.follow("--take-over")
     admin.env["STATE"] = wait_for("a state with the worker", lambda: [
         s["ID"] for s in snapshots(swarm, "m5") if s["ID"] not in earlier and s["Name"] == "(swarm state)"
     ], 120, every=2)[-1]
     swarm.switch_off("m5")
     point(ca, "m6", "m7")
     swarm.install("m7", swarm.newer)
-    swarm.copy_home(swarm.base / "home-m5/admin/guestbook", "m7", "guestbook")
+    copy_keys(swarm, "m7")
     admin.log_in("m7")
     admin.follow()
     assert LATER_ENTRY in entries(admin)

@@ -14,6 +14,10 @@
 #define LIMIT_RETENTION_DELAY_H 168u /* until a token's or a commit's shorter retention applies */
 #define LIMIT_CHECK_LOCK_MS 20000    /* how long `backup check` waits for a lock */
 
+#define LIMIT_IMAGE_BACKUPS 256u /* images from no registry that a state's backup includes */
+#define LIMIT_IMAGE_BACKUP_DELAY_S \
+	60 /* after a deployment or a first failure, until one is saved */
+
 #define LIMIT_FORGET_IDS 500u       /* snapshots that one `restic forget` removes */
 #define LIMIT_DATE_TOLERANCE_S 30   /* retention ignores a smaller step of a clock */
 #define LIMIT_DATE_ERROR_S 172800   /* it trusts a clock that has run for longer without a step */

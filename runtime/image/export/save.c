@@ -23,6 +23,7 @@ struct image_saving {
 	struct layer_reader *layer;
 	struct tar_out *tar;
 	struct buf piece;
+	size_t padding; /* bytes after each layer */
 	bool opened, ended;
 };
 
@@ -45,6 +46,12 @@ int image_saving_open(struct image_store *store, const struct strs *names, const
 	}
 	*ret = s;
 	return 0;
+}
+
+void image_saving_pad(struct image_saving *s, size_t n)
+{
+	s->padding = n;
+	s->piece.max += n;
 }
 
 const struct strs *image_saving_ids(const struct image_saving *s)
@@ -102,6 +109,14 @@ static void part_end(struct image_saving *s)
 	s->at++;
 }
 
+static int padding_write(struct image_saving *s, struct err *e)
+{
+	auto_free char *name = xasprintf("padding-%zu", s->at);
+	auto_free char *zeros = xcalloc(1, s->padding);
+
+	return tar_out_plain(s->tar, name, zeros, s->padding, e);
+}
+
 static int saving_step(struct image_saving *s, struct err *e)
 {
 	const struct saved_part *part = &s->parts.list.v[s->at];
@@ -116,9 +131,10 @@ static int saving_step(struct image_saving *s, struct err *e)
 	if (rc < 0)
 		return rc;
 	n = part_next(s, part, e);
-	if (n == 0)
-		part_end(s);
-	return n < 0 ? (int)n : 0;
+	if (n != 0)
+		return n < 0 ? (int)n : 0;
+	part_end(s);
+	return s->padding && !part->text ? padding_write(s, e) : 0;
 }
 
 static int saving_open_dirs(struct image_saving *s, struct err *e)

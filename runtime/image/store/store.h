@@ -162,6 +162,7 @@ struct image_load_options {
 	void *progress_arg;
 	/* The file is a temporary copy. It is truncated before the sync, so it is never flushed. */
 	bool scratch;
+	const char *only; /* if set, the ID of the one image that it may have, without a name */
 };
 
 struct image_loaded {

@@ -93,6 +93,16 @@ static int load_images(struct image_store *store, struct ingest *in, int fd,
 	return rc < 0 ? rc : ingest_publish(in, v, images->images.n, e);
 }
 
+static int images_check_only(const struct archive_images *images, const char *id, struct err *e)
+{
+	LIST_EACH (image, &images->images)
+		if (strcmp(image->id, id) != 0 || image->names.n)
+			return err_set(e, -EBADMSG,
+				       "the archive has another image than %.19s, or a name for it",
+				       id);
+	return 0;
+}
+
 static int load_archive(struct image_store *store, struct ingest *in, int fd,
 			const struct image_load_options *options, struct image_loaded *ret,
 			struct err *e)
@@ -104,6 +114,8 @@ static int load_archive(struct image_store *store, struct ingest *in, int fd,
 	if (rc < 0)
 		return rc;
 	rc = archive_images_find(&archive, options ? options->platform : NULL, &images, e);
+	if (rc == 0 && options && options->only)
+		rc = images_check_only(&images, options->only, e);
 	if (rc == 0)
 		rc = load_images(store, in, fd, options, &images, ret, e);
 	archive_images_done(&images);

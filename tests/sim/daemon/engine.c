@@ -13,6 +13,7 @@
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_registration.h"
 #include "agent/engine/engine_restic.h"
+#include "agent/engine/engine_restic_image.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
@@ -82,6 +83,23 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 }
 
 void engine_restic_cancel(struct restic *r)
+{
+	abort();
+}
+
+struct restic_image_run *engine_restic_image_save(struct engine *engine,
+						  const struct restic_image_request *request)
+{
+	abort();
+}
+
+struct restic_image_run *engine_restic_image_load(struct engine *engine,
+						  const struct restic_image_request *request)
+{
+	abort();
+}
+
+void engine_restic_image_cancel(struct restic_image_run *r)
 {
 	abort();
 }

@@ -227,7 +227,8 @@ static void retention_spares_other_series_and_the_latest_recorded_snapshot(void 
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
 	(void)maintenance_forget_due(store, NOW, &due);
 	forget_plan_init(&plan, store, &due, NOW);
-	forget_plan_apply(&plan, &(struct restic_snapshots){saved, ARRAY_LEN(saved)}, &forgotten);
+	forget_plan_apply(&plan, &(struct restic_snapshots){.v = saved, .n = ARRAY_LEN(saved)},
+			  &forgotten);
 	assert_int_equal(forgotten.n, 1);
 	assert_string_equal(forgotten.v[0], "removed");
 }
@@ -274,7 +275,7 @@ static void a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms(void **sta
 {
 	struct restic_snapshot saved[] = {SAVED("old", "cluster", 1), SAVED("new", "cluster", 1),
 					  SAVED("foreign", "other", 1), SAVED("more", "other", 2)};
-	struct restic_snapshots list = {saved, ARRAY_LEN(saved)};
+	struct restic_snapshots list = {.v = saved, .n = ARRAY_LEN(saved)};
 	struct swarm_repository access = access_of("moved");
 	struct rebuild_report report = {0};
 
