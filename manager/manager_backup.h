@@ -8,13 +8,14 @@
 
 #include "manager/rules/image_backups.h"
 #include "manager/rules/maintenance.h"
+#include "manager/rules/stack_life.h"
 #include "model/wire/backup_api.h"
 #include "model/wire/recovery.h"
 
 /*
  * Prepares a state from the repository, which no manager uses yet, for a restore of the swarm. It
  * gets the given repository. Unless it takes over the old nodes, each slot with a snapshot is
- * bound.
+ * bound. If repository->rebuilt_from is not its swarm's last state, later snapshots are left out.
  */
 int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 		    const struct restic_snapshots *list, bool take_over, struct err *e);

@@ -8,6 +8,7 @@
 #include "manager/rules/stack_state.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
+#include "model/value/features.h"
 
 bool snapshot_is_of_slot(const struct restic_snapshot *snapshot, const struct service *svc,
 			 uint64_t slot)
@@ -39,24 +40,104 @@ static bool service_keeps_nodes(const struct service *svc)
 	return !svc->pending_delete && sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
 }
 
+/* Returns whether the snapshot was taken after an earlier state that a rebuild has restored. */
+static bool snapshot_is_in_gap(const struct swarm_repository *r,
+			       const struct restic_snapshot *snapshot)
+{
+	LIST_EACH (gap, &r->gaps) {
+		const struct strs swarms = {r->origins.v, MIN_OF(gap->origins, r->origins.n)};
+
+		if (snapshot->sequence > gap->after && snapshot->sequence <= gap->until &&
+		    strs_has(&swarms, snapshot->swarm))
+			return true;
+	}
+	return false;
+}
+
+/* The snapshots that a slot can get, in the order in which they were taken. They are borrowed. */
+struct candidates {
+	const struct restic_snapshot **v;
+	size_t n;
+	bool later; /* a gap has further ones */
+};
+
+static void candidates_done(struct candidates *c)
+{
+	free(c->v);
+}
+
+/* Leaves out those of unrelated swarms, and those that may be of another team's stack. */
+static struct candidates candidates_find(const struct store *s, const struct restic_snapshots *list,
+					 const struct service *svc, uint64_t slot)
+{
+	const struct stack_tenure tenure =
+		stack_tenure_latest(s, strmap_get(&svc->spec.labels, LABEL_STACK));
+	struct candidates ret = {.v = xcalloc(list->n + 1, sizeof(void *))};
+
+	LIST_EACH (snapshot, list) {
+		if (!snapshot_suits_slot(s, snapshot, svc, slot) ||
+		    !swarm_is_in_lineage(s, snapshot->swarm) ||
+		    !stack_tenure_includes(&tenure, snapshot))
+			continue;
+		if (snapshot_is_in_gap(store_repository(s), snapshot))
+			ret.later = true;
+		else
+			ret.v[ret.n++] = snapshot;
+	}
+	return ret;
+}
+
 /*
- * Returns the slot's newest snapshot, or NULL. A swarm that this one was rebuilt from counts only
- * if no later one has a snapshot, because it may have run on. Other swarms never count.
+ * Returns the newest candidate, or NULL. A swarm that this one was rebuilt from counts only if no
+ * later one has a snapshot, because it may have run on.
  */
+static const struct restic_snapshot *candidates_newest(const struct store *s,
+						       const struct candidates *c)
+{
+	const struct strs *origins = &store_repository(s)->origins;
+	const char *cluster = store_cluster(s)->o.id;
+
+	for (size_t i = origins->n + 1; i-- > 0;)
+		for (size_t j = c->n; j-- > 0;)
+			if (str_same(c->v[j]->swarm, i < origins->n ? origins->v[i] : cluster))
+				return c->v[j];
+	return NULL;
+}
+
 static const struct restic_snapshot *slot_newest(const struct store *s,
 						 const struct restic_snapshots *list,
 						 const struct service *svc, uint64_t slot)
 {
-	const struct strs *origins = &store_repository(s)->origins;
-	const char *cluster = store_cluster(s)->o.id;
-	const struct restic_snapshot *ret = NULL;
+	CLEANUP(candidates_done) struct candidates c = candidates_find(s, list, svc, slot);
 
-	for (size_t i = origins->n + 1; !ret && i-- > 0;)
-		LIST_EACH (snapshot, list)
-			if (snapshot_suits_slot(s, snapshot, svc, slot) &&
-			    str_same(snapshot->swarm, i < origins->n ? origins->v[i] : cluster))
-				ret = snapshot;
-	return ret;
+	return candidates_newest(s, &c);
+}
+
+/* Returns whether both have the same names of volumes. Another history then means a new volume. */
+static bool snapshot_rivals(const struct restic_snapshot *other,
+			    const struct restic_snapshot *newest)
+{
+	STRS_EACH (name, &newest->volumes)
+		if (!strs_has(&other->volumes, name))
+			return false;
+	return other->volumes.n == newest->volumes.n;
+}
+
+/* Fills `ret` with `newest` and the last snapshot of each history that rivals it. */
+static void choices_find(const struct candidates *c, const struct restic_snapshot *newest,
+			 struct restic_snapshots *ret)
+{
+	CLEANUP(strmap_done) struct strmap seen = {0};
+
+	table_copy(&restic_snapshot_table, LIST_ADD(ret), newest);
+	strmap_set(&seen, str_or_empty(newest->history), "");
+	for (size_t i = c->n; i-- > 0;) {
+		if (strmap_get(&seen, str_or_empty(c->v[i]->history)) ||
+		    !snapshot_rivals(c->v[i], newest))
+			continue;
+		table_copy(&restic_snapshot_table, LIST_ADD(ret), c->v[i]);
+		strmap_set(&seen, str_or_empty(c->v[i]->history), "");
+	}
 }
 
 /* The state may be older than the first task of a slot, or have a binding that would expire. */
@@ -83,6 +164,37 @@ static void service_bind_lost(const struct store *s, const struct service *svc,
 	changes_update(out, &svc->o, &edit->o, svc->o.updated);
 }
 
+/*
+ * Adds a gap if the state is not its swarm's last one. After a take-over the swarm keeps its ID, so
+ * the gap ends where its own snapshots begin.
+ */
+static void gap_add(struct swarm_repository *r, const struct restic_snapshots *list, bool take_over)
+{
+	const struct restic_snapshot *state = NULL;
+
+	LIST_EACH (snapshot, list) {
+		if (state && snapshot->is_state && str_same(snapshot->swarm, state->swarm)) {
+			*LIST_ADD(&r->gaps) = (struct rebuild_gap){
+				.after = state->sequence,
+				.until = take_over ? list->v[list->n - 1].sequence : UINT64_MAX,
+				.origins = (uint32_t)r->origins.n};
+			return;
+		}
+		if (str_same(snapshot->id, r->rebuilt_from))
+			state = snapshot;
+	}
+}
+
+/* An older manager would write to the repository of a rehearsal, so none may join. */
+static void feature_level_raise(const struct store *s, struct changes *out)
+{
+	const struct cluster *old = store_cluster(s);
+	struct cluster *raised = object_clone(&old->o);
+
+	raised->feature_level = MAX_OF(raised->feature_level, FEATURE_REHEARSAL);
+	changes_update(out, &old->o, &raised->o, old->o.updated);
+}
+
 int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 		    const struct restic_snapshots *list, bool take_over, struct err *e)
 {
@@ -97,11 +209,18 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 	STRS_EACH (id, &old->origins)
 		strs_add(&repository->origins, id);
 	strs_add(&repository->origins, store_cluster(s)->o.id);
+	LIST_EACH (gap, &old->gaps)
+		table_copy(&rebuild_gap_table, LIST_ADD(&repository->gaps), gap);
+	gap_add(repository, list, take_over);
+	if (take_over)
+		repository->rebuilt = old->rebuilt;
 	repository->o = old->o; /* borrowed for the copy */
 	repository->pruned = old->pruned;
 	changes_init(&out);
 	changes_update(&out, &old->o, object_clone(&repository->o), old->o.updated);
 	repository->o = (struct object){0};
+	if (repository->repository.rehearsal)
+		feature_level_raise(s, &out);
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); !take_over && (o = store_walk_next(&w));)
 		changes_delete(&out, o);
 	for (store_walk_kind(&w, s, KIND_SERVICE); !take_over && (o = store_walk_next(&w));)
@@ -118,16 +237,26 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 static void slot_describe(const struct store *s, const struct restic_snapshots *list,
 			  const struct service *svc, uint64_t slot, struct rebuild_slot *ret)
 {
-	const struct restic_snapshot *newest = slot_newest(s, list, svc, slot);
+	CLEANUP(candidates_done) struct candidates c = candidates_find(s, list, svc, slot);
+	const struct restic_snapshot *newest = candidates_newest(s, &c);
 	const struct slot_operation *op = slot_operation_of(store_slot_data(s, svc->o.id, slot));
 
 	*ret = (struct rebuild_slot){.service = xstrdup(svc->spec.name),
 				     .slot = slot,
-				     .snapshot = table_dup(&restic_snapshot_table, newest),
+				     .later = c.later,
 				     .restoring = op && op->kind == OPERATION_RESTORE};
 	LIST_EACH (other, list)
 		ret->other_history |= newest && snapshot_suits_slot(s, other, svc, slot) &&
 				      !str_same(other->history, newest->history);
+	LIST_EACH (other, list)
+		if (ret->restoring && str_same(other->id, op->snapshot))
+			newest = other;
+	if (newest && !ret->restoring)
+		choices_find(&c, newest, &ret->choices);
+	if (ret->choices.n > 1)
+		return;
+	restic_snapshots_done(&ret->choices);
+	ret->snapshot = table_dup(&restic_snapshot_table, newest);
 }
 
 /* Returns whether the slot has no backup, but gets all of its volumes with another member's. */
@@ -167,6 +296,7 @@ void rebuild_describe(const struct store *s, const struct restic_snapshots *list
 	const struct service *svc;
 	struct store_walk w;
 
+	ret->rehearsal = store_repository(s)->repository.rehearsal;
 	ret->auto_lock = store_cluster(s)->unlock_key.n > 0;
 	for (store_walk_kind(&w, s, KIND_SERVICE); (svc = store_walk_next(&w));) {
 		const struct template *t = store_template(s, svc->o.id, svc->template_version);

@@ -52,6 +52,7 @@ struct restic_command {
 	 *   -ESTALE        the repository has another ID
 	 *   -EBUSY         it has stayed locked
 	 *   -ENODATA       a backup has saved an incomplete snapshot (restic's status 3)
+	 *   -EROFS         the swarm is a rehearsal, and the command is not `read_only`
 	 *   -EINVAL        see engine_restic_check()
 	 *   -ETIMEDOUT, -ECANCELED, -EMSGSIZE (of the output), -ENOPKG, or -EIO for the rest
 	 */

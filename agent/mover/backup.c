@@ -182,6 +182,8 @@ static void backup_save(struct backup *b)
 				     o->service_name, o->slot, b->history);
 	if (str_is_set(o->stack))
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
+	if (o->stack_life)
+		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_LIFE "%" PRIu64, o->stack_life);
 	if (o->by_token)
 		strs_add(&args, "--tag=" RESTIC_TAG_BY_TOKEN);
 	STRS_EACH (arg, &b->stamp)

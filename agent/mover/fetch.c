@@ -39,20 +39,49 @@ struct fetch {
 
 /* ---- The copy ---- */
 
+/* Returns the name that one of the order's volumes has in the snapshot. */
+static const char *saved_name(const struct volume_order *o, const char *name)
+{
+	const struct volume_pair *pair = restore_source_pair(o->foreign, name);
+
+	return pair ? str_or_empty(pair->from) : name;
+}
+
+/* Gives another slot's volume the settings of the one that it replaces, or else of its mount. */
+static void volume_convert(const struct fetch *f, const struct volume_pair *pair, struct volume *v)
+{
+	auto_free char *volumes = xasprintf("%s/volumes", f->w.x->engine->config.data_root);
+	struct volume own = {0};
+	bool exists = volume_read_plain(volumes, pair->name, &own, &(struct err){0}) == 0;
+
+	strmap_done(&v->labels);
+	strmap_done(&v->options);
+	LIST_EACH (label, exists ? &own.labels : &pair->labels)
+		strmap_set(&v->labels, label->key, label->value);
+	LIST_EACH (option, exists ? &own.options : &pair->options)
+		strmap_set(&v->options, option->key, option->value);
+	table_done(&volume_table, &own);
+}
+
 /* Writes the checked metadata of a restored volume, and moves its data beside that. */
 static int volume_adopt(const struct fetch *f, const struct strmap_entry *volume, struct volume *v,
 			struct err *e)
 {
 	auto_free char *from = xasprintf("%s" RESTIC_VOLUMES, f->scratch);
-	auto_free char *data = xasprintf("%s/%s/_data", &RESTIC_VOLUMES[1], volume->key);
+	const struct volume_pair *pair = restore_source_pair(f->w.x->order.foreign, volume->key);
+	const char *saved = saved_name(&f->w.x->order, volume->key);
+	auto_free char *data = xasprintf("%s/%s/_data", &RESTIC_VOLUMES[1], saved);
 	auto_free char *to = xasprintf("%s/" COPY_NEXT "/%s", f->w.dir, volume->key);
 	auto_free char *to_data = xasprintf("%s/_data", to);
 	auto_close int without_links = open_below(f->scratch_fd, data, O_RDONLY | O_DIRECTORY);
 
 	if (without_links < 0)
 		return err_code(e, without_links, "cannot open its directory _data");
-	if (volume_read_plain(from, volume->key, v, e) < 0 ||
-	    volume_options_check(&v->options, e) < 0 || dir_make(to, 0700, e) < 0)
+	if (volume_read_plain(from, saved, v, e) < 0)
+		return e->code;
+	if (pair)
+		volume_convert(f, pair, v);
+	if (volume_options_check(&v->options, e) < 0 || dir_make(to, 0700, e) < 0)
 		return e->code;
 	if (!str_is_set(volume->value) &&
 	    !str_same(strmap_get(&v->labels, LABEL_STACK), f->w.x->order.stack))
@@ -189,7 +218,8 @@ static void fetch_on_measured(void *arg, int status, struct buf *output, const s
 	strs_add(&args, "--verify");
 	strs_add(&args, "--target=/restore");
 	LIST_EACH (volume, &f->w.x->order.volumes)
-		*LIST_ADD(&args) = xasprintf("--include=" RESTIC_VOLUMES "/%s", volume->key);
+		*LIST_ADD(&args) = xasprintf("--include=" RESTIC_VOLUMES "/%s",
+					     saved_name(&f->w.x->order, volume->key));
 	strs_add(&args, f->w.x->order.snapshot);
 	*LIST_ADD(&args) = NULL;
 	f->free_bytes = free_bytes(f);
@@ -216,6 +246,14 @@ static void fetch_query(struct fetch *f, const char *command,
 }
 
 /* Within a stack, the snapshot may be from before the service was renamed. */
+static bool snapshot_is_permitted(const struct volume_order *o, const struct restic_snapshot *s)
+{
+	if (o->foreign)
+		return str_same(s->service, o->foreign->service) &&
+		       str_same(s->stack, o->foreign->stack) && s->life == o->foreign->life;
+	return str_same(s->stack, o->stack) && (o->stack || str_same(s->service, o->service_name));
+}
+
 static int snapshot_check(struct fetch *f, const struct buf *listing, struct err *e)
 {
 	const struct volume_order *o = &f->w.x->order;
@@ -224,13 +262,13 @@ static int snapshot_check(struct fetch *f, const struct buf *listing, struct err
 	if (restic_snapshots_parse(buf_text(listing), listing->len, &list, e) < 0)
 		return e->code;
 	if (list.n != 1 || !str_same(list.v->id, o->snapshot) || list.v->is_state ||
-	    (!o->stack && !str_same(list.v->service, o->service_name)) ||
-	    !str_same(list.v->stack, o->stack))
+	    !snapshot_is_permitted(o, list.v))
 		return err_set(e, -ENOENT,
-			       "service %s has no snapshot %.8s; see `shoal backup ls %s`",
+			       "service %s has no snapshot %.8s; see `shoal backup ls %s`, or name "
+			       "the source with --from",
 			       o->service_name, o->snapshot, o->service_name);
 	LIST_EACH (volume, &o->volumes)
-		if (!strs_has(&list.v->volumes, volume->key))
+		if (!strs_has(&list.v->volumes, saved_name(o, volume->key)))
 			return err_set(e, -ENOENT,
 				       "snapshot %.8s lacks the volume %s; choose another with "
 				       "--snapshot",

@@ -147,6 +147,10 @@ static void key_tried(struct backup_request *b)
 
 	if (b->status == 0)
 		b->then(b);
+	else if (b->access.repository.rehearsal)
+		api_reply_fail(b->r, -EINVAL,
+			       "the repository lacks the key of the swarm's nodes, and a rehearsal "
+			       "adds none; run `shoal backup enable` on the real swarm first");
 	else
 		backup_command(
 			b,

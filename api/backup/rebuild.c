@@ -10,6 +10,8 @@
 #include "api/backup/rebuild_images.h"
 #include "api/cluster/backup.h"
 #include "api/error.h"
+#include "api/routes.h"
+#include "base/clock.h"
 #include "base/limits/swarm/raft.h"
 #include "base/str.h"
 #include "model/wire/backup.h"
@@ -17,6 +19,11 @@
 #define NOT_FRESH                                                                                \
 	"this node is already part of a swarm that was not rebuilt from this snapshot: rebuild " \
 	"on a node that is not, or run `shoal swarm leave --force` first, which stops its tasks"
+
+static bool request_rehearses(const struct api_req *r)
+{
+	return str_same(r->name->name, "BackupRehearse");
+}
 
 static void swarm_restored(void *arg, int status, const struct recovery_report *report,
 			   const struct err *e)
@@ -49,6 +56,7 @@ static void state_prepare(struct backup_request *b)
 	struct swarm_restore request = api_restore_options(b->r);
 
 	b->access.rebuilt_from = xstrdup(b->report.state->id);
+	b->access.rebuilt = clock_wall_ns();
 	if (rebuild_prepare(b->state, &b->access, &b->snapshots, request.take_over, &b->r->err) <
 	    0) {
 		api_reply_error(b->r, &b->r->err);
@@ -118,6 +126,7 @@ static void state_fetch(struct backup_request *b)
 
 static void rebuild_opened(struct backup_request *b)
 {
+	b->access.repository.rehearsal = request_rehearses(b->r);
 	backup_list(b, state_fetch);
 }
 
@@ -156,6 +165,10 @@ static void remaining_ready(struct api_req *r, struct manager *m)
 	if (!stored || !stored->rebuilt_from ||
 	    (snapshot && !str_has_prefix(stored->rebuilt_from, snapshot)))
 		api_reply_fail(r, -EAGAIN, NOT_FRESH);
+	else if (request_rehearses(r) && !stored->repository.rehearsal)
+		api_reply_fail(r, -EAGAIN,
+			       "this node's swarm is no rehearsal, and writes to the repository; "
+			       "rehearse on a node that is in no swarm");
 	else if ((b = backup_request_new(r, NULL)))
 		backup_access_open(b, false, remaining_list);
 }
@@ -165,7 +178,9 @@ void backup_rebuild_handler(struct api_req *r)
 	struct api_swarm *swarm = r->ctx;
 	struct backup_request *b;
 
-	if (swarm->active(swarm->arg) && !query_bool(r->query, "dryRun", false))
+	if (request_rehearses(r) && api_restore_options(r).take_over)
+		api_reply_fail(r, -EINVAL, "a rehearsal cannot take over the old swarm's nodes");
+	else if (swarm->active(swarm->arg) && !query_bool(r->query, "dryRun", false))
 		api_manager_barrier(r, remaining_ready);
 	else if ((b = backup_request_new(r, NULL)))
 		backup_access_open(b, false, rebuild_opened);

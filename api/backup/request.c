@@ -129,21 +129,32 @@ void backup_snapshots_filter(struct backup_request *b, snapshot_test *test, cons
 	b->snapshots.n = n;
 }
 
-static bool snapshot_is_visible(const struct restic_snapshot *s, const void *token)
+static bool snapshot_is_visible(const struct restic_snapshot *s, const void *request)
 {
-	return access_sees_named(token, KIND_SERVICE, NULL, s->is_state ? NULL : s->stack);
+	const struct backup_request *b = request;
+
+	return token_sees_snapshot(manager_store(api_manager(b->r)), b->r->token, s);
+}
+
+static void list_restrict(struct backup_request *b)
+{
+	if (access_is_scoped(b->r->token)) {
+		if (!api_manager(b->r)) /* it has responded */
+			return;
+		backup_snapshots_filter(b, snapshot_is_visible, b);
+	}
+	b->then(b);
 }
 
 static void list_parse(struct backup_request *b)
 {
 	(void)restic_snapshots_parse(buf_text(&b->output), b->output.len, &b->snapshots,
 				     &b->r->err);
-	backup_snapshots_filter(b, snapshot_is_visible, b->r->token);
 }
 
 static void list_received(struct backup_request *b)
 {
-	backup_work(b, list_parse, b->then);
+	backup_work(b, list_parse, list_restrict);
 }
 
 void backup_list(struct backup_request *b, backup_step *then)
@@ -176,13 +187,27 @@ static const struct restic_snapshot *snapshot_find(struct backup_request *b, con
 	return NULL;
 }
 
+/* Adds the snapshot to the choices of an error. Those that do not fit are left out. */
+static void choice_add(struct buf *choices, const struct restic_snapshot *s)
+{
+	char taken[TIME_TEXT_MAX], rebuilt[TIME_TEXT_MAX];
+	auto_free char *origin = NULL;
+
+	time_format(s->time - s->time % NS_PER_SEC, taken);
+	time_format(s->rebuilt, rebuilt);
+	if (s->origin)
+		origin = xasprintf(", rebuilt from %.12s%s%s", s->origin, s->rebuilt ? " at " : "",
+				   s->rebuilt ? rebuilt : "");
+	(void)buf_addf(choices, "%s%.8s (%s, swarm %.12s%s)", choices->len ? ", " : "", s->id,
+		       taken, s->swarm, str_or_empty(origin));
+}
+
 const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, const char *swarm,
 						     snapshot_test *test, const void *arg)
 {
 	const char *prefix = http_req_arg(b->r->http, "snapshot");
-	auto_buf choices = BUF_INIT(ERR_MSG_MAX - 160);
+	auto_buf choices = BUF_INIT(ERR_MSG_MAX - 112);
 	const struct restic_snapshot *ret = NULL;
-	char time[TIME_TEXT_MAX];
 	struct strmap seen = {0};
 
 	if (prefix)
@@ -197,10 +222,8 @@ const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, c
 		/* A swarm continues the history that it has restored, but another one forks it. */
 		key = xasprintf("%s %s", str_same(ret->swarm, swarm) ? "" : s->swarm,
 				str_or_empty(s->history));
-		time_format(s->time - s->time % NS_PER_SEC, time);
 		if (!strmap_get(&seen, key))
-			(void)buf_addf(&choices, "%s%.8s (%s, swarm %.12s)", seen.n ? ", " : "",
-				       s->id, time, s->swarm);
+			choice_add(&choices, s);
 		strmap_set(&seen, key, "");
 	}
 	if (!ret)

@@ -4,6 +4,7 @@
 #include "api/backup/routes.h"
 
 #include "api/backup/access.h"
+#include "api/backup/foreign.h"
 #include "api/backup/rebuild.h"
 #include "api/cluster/slots.h"
 #include "api/error.h"
@@ -136,34 +137,57 @@ static const struct restic_snapshot *postdated_pass_over(const struct backup_req
 	return newest;
 }
 
+/* Sends the request. An older leader refuses a token's request with a member that it lacks. */
+static void restore_request(struct api_req *r, struct manager *m,
+			    const struct restic_snapshot *chosen)
+{
+	bool current = control_feature_check(manager_store(m), FEATURE_RESTORE_FROM, "", NULL) == 0;
+	struct restic_snapshot *s =
+		table_dup(&restic_snapshot_table, chosen); /* `b` is freed first */
+	struct restore_source source = {.swarm = s->swarm,
+					.service = s->service,
+					.stack = s->stack,
+					.slot = s->slot,
+					.life = s->life,
+					.volumes = s->volumes};
+	bool foreign = http_req_arg(r->http, "from") != NULL;
+
+	api_slot_request(
+		r, m,
+		(struct control_request){
+			.op = CONTROL_SLOT_RESTORE,
+			.target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
+			.snapshot = s->id,
+			.taken = s->time,
+			.sequence = current || !access_is_scoped(r->token) ? s->sequence : 0,
+			.source = current || foreign ? &source : NULL,
+			.foreign = foreign});
+	table_free(&restic_snapshot_table, s);
+}
+
 static void restore_send(struct backup_request *b)
 {
 	struct api_req *r = b->r;
 	struct manager *m = api_manager(r);
 	struct wanted_slot w = {.svc = m ? api_find(r, m, KIND_SERVICE) : NULL};
 	const struct restic_snapshot *chosen;
-	auto_free char *id = NULL;
+	const char *swarm, *from;
 
 	if (!w.svc)
 		return;
 	w.store = manager_store(m);
+	swarm = store_cluster(w.store)->o.id;
+	from = http_req_arg(r->http, "from");
 	(void)api_slot_arg(r, &w.slot);
-	chosen = backup_snapshot_choose(b, store_cluster(manager_store(m))->o.id,
-					snapshot_is_wanted, &w);
+	chosen = from ? backup_foreign_choose(b, swarm, from)
+		      : backup_snapshot_choose(b, swarm, snapshot_is_wanted, &w);
 	if (!chosen) {
 		api_reply_error(r, &r->err);
 		return;
 	}
-	if (!http_req_arg(r->http, "snapshot"))
+	if (!from && !http_req_arg(r->http, "snapshot"))
 		chosen = postdated_pass_over(b, &w, chosen, clock_wall_ns());
-	id = xstrdup(chosen->id);
-	api_slot_request(
-		r, m,
-		(struct control_request){.op = CONTROL_SLOT_RESTORE,
-					 .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
-					 .snapshot = id,
-					 .taken = chosen->time,
-					 .sequence = chosen->sequence});
+	restore_request(r, m, chosen);
 }
 
 static void slot_restore_ready(struct api_req *r, struct manager *m)
@@ -178,8 +202,10 @@ static void slot_restore_ready(struct api_req *r, struct manager *m)
 	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
 	    api_slot_arg(r, &(uint64_t){0}) < 0)
 		api_reply_error(r, &r->err);
-	else if (kept.kept && (!*kept.kept || http_req_arg(r->http, "snapshot")))
-		api_reply_fail(r, -EINVAL, "kept needs a volume's name, and excludes a snapshot");
+	else if (kept.kept && (!*kept.kept || http_req_arg(r->http, "snapshot") ||
+			       http_req_arg(r->http, "from")))
+		api_reply_fail(r, -EINVAL,
+			       "kept needs a volume's name, and excludes a snapshot and a source");
 	else if (kept.kept)
 		api_slot_request(r, m, kept);
 	else if ((b = backup_request_new(r, m)))
@@ -192,6 +218,7 @@ static const struct api_route routes[] = {
 	{"DELETE", "/backup", repository_disable, API_BODY_NONE, NULL},
 	{"POST", "/backup/check", api_swarm_read, API_BODY_NONE, repository_check_ready},
 	{"POST", "/backup/rebuild", backup_rebuild_handler, API_BODY_JSON, NULL},
+	{"POST", "/backup/rehearse", backup_rebuild_handler, API_BODY_JSON, NULL},
 	{"GET", "/backup/snapshots", api_swarm_read, API_BODY_NONE, snapshots_ready},
 	{"POST", "/services/{id}/restore", api_swarm_read, API_BODY_NONE, slot_restore_ready},
 };

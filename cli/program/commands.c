@@ -155,6 +155,7 @@ static const struct flag backup_rebuild_flags[] = {
 	{"availability", 0, FLAG_STRING, "Availability of this node (active, pause, drain)"},
 	{"detach", 'd', FLAG_BOOL, "Start the restores of the volumes, and do not wait for them"},
 	{"dry-run", 0, FLAG_BOOL, "Show what would be restored, and change nothing"},
+	{"rehearse", 0, FLAG_BOOL, "Rebuild a swarm that writes nothing to the repository"},
 	{"snapshot", 0, FLAG_STRING, "Snapshot of the swarm's state (default: the newest)"},
 	{"take-over", 0, FLAG_BOOL, "Take over the nodes of the old swarm that still run"},
 };
@@ -167,6 +168,7 @@ static const struct flag backup_run_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag backup_restore_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Start the restore, and do not wait for it"},
+	{"from", 0, FLAG_STRING, "Use a snapshot of another SERVICE[.SLOT], which need not exist"},
 	{"kept", 0, FLAG_STRING,
 	 "Kept volume to use instead of a snapshot, on the node that has it"},
 	{"node", 0, FLAG_STRING,

@@ -18,9 +18,9 @@ int slot_request(struct cli *c, const struct buf *path, char **ret_id, struct er
 /* A restore or failover. */
 struct recovery {
 	const struct slot_view *slot;
-	const char *verb;            /* for errors */
-	const char *snapshot, *kept; /* as in the request's path, or NULL */
-	bool asks;                   /* the user must confirm the warnings */
+	const char *verb;                   /* for errors */
+	const char *snapshot, *kept, *from; /* as in the request's path, or NULL */
+	bool asks;                          /* the user must confirm the warnings */
 };
 /* Like slot_request(), but shows the warnings before anything starts. It may extend `path`. */
 int recovery_request(struct cli *c, const struct recovery *r, struct buf *path, char **ret_id,

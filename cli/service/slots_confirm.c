@@ -57,8 +57,9 @@ int recovery_request(struct cli *c, const struct recovery *r, struct buf *path, 
 	int previewed = recovery_preview(c, path, &preview, e);
 	int rc = MIN_OF(previewed, 0);
 
-	if (!previewed && r->kept) /* the daemon would restore a snapshot instead */
-		rc = err_set(e, -ENOSYS, "the daemon is too old for --kept; upgrade it");
+	if (!previewed && (r->kept || r->from)) /* it would restore the slot's own snapshot */
+		rc = err_set(e, -ENOSYS, "the daemon is too old for --%s; upgrade it",
+			     r->kept ? "kept" : "from");
 	if (!previewed)
 		*LIST_ADD(&preview.warnings) = xasprintf(
 			"%s.%" PRIu64 " loses all writes since the copy that it starts on; `shoal "

@@ -111,6 +111,10 @@ int cli_backup_status(struct cli *c, const struct flags *f)
 		(void)fprintf(c->out, "%s\n", buf_text(&json));
 	} else {
 		(void)fprintf(c->out, "Repository:   %s\n", v.r.repository.location);
+		if (v.r.repository.rehearsal)
+			(void)fputs("Mode:         rehearsal; nothing is written until `shoal "
+				    "backup enable`\n",
+				    c->out);
 		run_print(c, "Swarm state:", v.r.state.succeeded, v.r.state.error);
 		run_print(c, "Retention:", v.r.prune.succeeded, v.r.prune.error);
 		run_print(c, "Pruned:", v.r.pruned, NULL);
@@ -245,6 +249,7 @@ int cli_backup_restore(struct cli *c, const struct flags *f)
 				   .verb = "restore",
 				   .snapshot = flag_text(f, "snapshot"),
 				   .kept = flag_text(f, "kept"),
+				   .from = flag_text(f, "from"),
 				   .asks = !flag_true(f, "yes") && isatty(STDIN_FILENO) &&
 					   isatty(fileno(c->out))};
 	auto_buf path = CALL_PATH;
@@ -254,14 +259,17 @@ int cli_backup_restore(struct cli *c, const struct flags *f)
 			 : slot_get(c, f->args[0], &v, &e);
 
 	if (rc == 0 && flag_is_set(f, "kept") &&
-	    (!str_is_set(r.kept) || flag_is_set(f, "snapshot")))
-		rc = err_set(&e, -EINVAL, "--kept needs a volume's name, and excludes --snapshot");
+	    (!str_is_set(r.kept) || flag_is_set(f, "snapshot") || r.from))
+		rc = err_set(&e, -EINVAL,
+			     "--kept needs a volume's name, and excludes --snapshot and --from");
 	if (rc == 0) {
 		slot_path(&path, &v, "restore");
 		if (r.snapshot)
 			path_query(&path, "snapshot", r.snapshot);
 		if (r.kept)
 			path_query(&path, "kept", r.kept);
+		if (r.from)
+			path_query(&path, "from", r.from);
 		if (flag_text(f, "node"))
 			path_query(&path, "node", flag_text(f, "node"));
 		rc = recovery_request(c, &r, &path, &id, &e);

@@ -22,11 +22,38 @@ static void postdated_warn(struct cli *c, const struct restic_snapshot *s)
 			s->id);
 }
 
+static void choices_print(struct cli *c, const struct rebuild_slot *s, const char *name)
+{
+	char time[TEXT_SHORT];
+
+	(void)fprintf(
+		c->out,
+		"%s waits, because a volume was recreated and may be empty. Choose its data:\n",
+		name);
+	LIST_EACH (choice, &s->choices) {
+		time_local(choice->time, time);
+		(void)fprintf(c->out, "  shoal backup restore --snapshot %.8s %s  # from %s\n",
+			      choice->id, name, time);
+	}
+}
+
 static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
 {
 	auto_free char *name = slot_data_id(s->service, s->slot);
 	char time[TEXT_SHORT];
 
+	if (s->choices.n) {
+		choices_print(c, s, name);
+		return;
+	}
+	if (!s->snapshot && s->later) {
+		(void)fprintf(
+			c->out,
+			"%s has no backup from this state's time, and waits. To start it with "
+			"later data, run: shoal backup restore %s\n",
+			name, name);
+		return;
+	}
 	if (!s->snapshot) {
 		(void)fprintf(
 			c->out,
@@ -38,8 +65,9 @@ static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
 	postdated_warn(c, s->snapshot);
 	time_local(s->snapshot->time, time);
 	(void)fprintf(c->out, "%s gets snapshot %.8s from %s%s\n", name, s->snapshot->id, time,
-		      s->other_history ? "; `shoal backup ls` also has snapshots of other volumes"
-				       : "");
+		      s->later           ? ", which was current at this state's time"
+		      : s->other_history ? "; `shoal backup ls` also has snapshots of other volumes"
+					 : "");
 }
 
 static void rebuild_print(struct cli *c, const struct flags *f, const struct rebuild_report *r)
@@ -50,7 +78,7 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 		postdated_warn(c, r->state);
 		time_local(r->state->time, time);
 		(void)fprintf(c->out, "Snapshot:     %.8s from %s\n", r->state->id, time);
-		report_restore(c, f, r->swarm);
+		report_restore(c, f, r->swarm, "The swarm's state");
 	} else {
 		(void)fputs("The swarm's state has been restored already.\n", c->out);
 	}
@@ -60,6 +88,14 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 	if (flag_true(f, "take-over"))
 		(void)fputs("If a slot is still on a lost node, remove that node with `shoal node "
 			    "rm --force`, and repeat this command to restore the slot.\n",
+			    c->out);
+	if (flag_true(f, "dry-run") && r->slots.n)
+		(void)fputs("The volumes' data was not read. --rehearse restores it on a spare "
+			    "server, and `shoal backup check --read-data` reads it.\n",
+			    c->out);
+	if (r->rehearsal && !flag_true(f, "dry-run"))
+		(void)fputs("This swarm is a rehearsal: it takes no backups until you run `shoal "
+			    "backup enable`.\n",
 			    c->out);
 	(void)fflush(c->out);
 }
@@ -95,6 +131,8 @@ static int rebuild_slots_restore(struct cli *c, const struct rebuild_report *r, 
 
 		if (s->snapshot && rebuild_slot_restore(c, s, follow, &e) < 0)
 			status = cli_fail(c, &e);
+		if (s->choices.n)
+			status = 1;
 		if (e.code == -EINTR)
 			break;
 	}
@@ -118,7 +156,8 @@ int cli_backup_rebuild(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	int status = 0;
 
-	restore_path("/backup/rebuild", f, &path);
+	/* An older daemon would ignore a parameter, and write to the repository. */
+	restore_path(flag_true(f, "rehearse") ? "/backup/rehearse" : "/backup/rebuild", f, &path);
 	if (flag_text(f, "snapshot"))
 		path_query(&path, "snapshot", flag_text(f, "snapshot"));
 	if (backup_access_send(c, f, "POST", &path, &rebuild_report_table, &report, &e) < 0)

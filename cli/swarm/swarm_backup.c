@@ -414,7 +414,8 @@ static void tokens_warn(struct cli *c, const struct recovery_report *r)
 				      (int)strcspn(name, ":"), name);
 }
 
-void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r)
+void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r,
+		    const char *subject)
 {
 	report_kept(c, r);
 	report_names(c, "API tokens:   ", &r->tokens);
@@ -438,7 +439,7 @@ void report_restore(struct cli *c, const struct flags *f, const struct recovery_
 	tokens_warn(c, r);
 	root_warn(c, f, r);
 	if (flag_true(f, "dry-run")) {
-		(void)fprintf(c->out, "\nThe backup is intact%s. Nothing was changed.\n",
+		(void)fprintf(c->out, "\n%s is intact%s. Nothing was changed.\n", subject,
 			      r->rejecting.n ? ", but running nodes would reject it" : "");
 		return;
 	}
@@ -468,7 +469,7 @@ int cli_swarm_restore(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = restore_send(c, f, fd, &key, &report, &e);
 	if (rc == 0)
-		report_restore(c, f, &report);
+		report_restore(c, f, &report, "The backup");
 	if (rc == 0)
 		rc = report_unlock_key(c, f, &report, &e);
 	key_done(&key);

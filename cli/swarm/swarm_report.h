@@ -18,5 +18,9 @@ int report_unlock_key(struct cli *c, const struct flags *f, const struct recover
 
 /* From swarm_backup.c. Appends the route with the query parameters for the flags of a restore. */
 void restore_path(const char *route, const struct flags *f, struct buf *path);
-/* From swarm_backup.c. Prints the whole report of a restore, except for the unlock key. */
-void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r);
+/*
+ * From swarm_backup.c. Prints the whole report of a restore, except for the unlock key. `subject`
+ * is what a dry run has read, such as "The backup".
+ */
+void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r,
+		    const char *subject);

@@ -827,6 +827,12 @@ paths:
         - $ref: "#/components/parameters/Service"
         - $ref: "#/components/parameters/Slot"
         - {name: snapshot, in: query, schema: {type: string}, description: The snapshot's ID or ID prefix.}
+        - name: from
+          in: query
+          description: |
+            The `SERVICE[.SLOT]` whose snapshot to use. It need not exist. A scoped token needs its stack too. An older
+            daemon ignores this parameter, like `kept`.
+          schema: {type: string}
         - name: kept
           in: query
           description: |
@@ -960,6 +966,35 @@ paths:
           in: query
           description: Verify the state and report it, without restoring it.
           schema: {type: boolean, default: false}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RepositoryAccess"}
+      responses:
+        "200":
+          description: The state is restored.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RebuildReport"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /backup/rehearse:
+    post:
+      operationId: BackupRehearse
+      summary: Rebuild a swarm that only reads the repository
+      description: Like `POST /backup/rebuild`, but the swarm writes nothing to the repository until `PUT /backup`.
+      parameters:
+        - {name: snapshot, in: query, schema: {type: string}, description: As for `POST /backup/rebuild`.}
+        - {name: listenAddr, in: query, schema: {type: string}, description: As for `POST /backup/rebuild`.}
+        - {name: advertiseAddr, in: query, schema: {type: string}, description: As for `POST /backup/rebuild`.}
+        - {name: dataPathAddr, in: query, schema: {type: string}, description: As for `POST /backup/rebuild`.}
+        - {name: availability, in: query, schema: {type: string}, description: As for `POST /backup/rebuild`.}
+        - {name: dryRun, in: query, schema: {type: boolean}, description: As for `POST /backup/rebuild`.}
+        - {name: takeOver, in: query, schema: {type: boolean}, description: It is refused.}
       requestBody:
         required: true
         content:
@@ -3140,6 +3175,7 @@ components:
           properties:
             Location: {type: string}
             ID: {type: string}
+            Rehearsal: {type: boolean, description: The swarm writes nothing to it.}
         SwarmState: {$ref: "#/components/schemas/RepositoryRun"}
         SwarmStatePending: {type: boolean, description: The swarm's state or one of its images is about to be backed up.}
         Images:
@@ -3177,6 +3213,8 @@ components:
         Stack: {type: string}
         History: {type: string, description: "Moves and restores preserve it, and a new volume changes it."}
         Sequence: {type: integer, description: "A snapshot that was taken later has a higher number, whatever its date."}
+        RebuiltFrom: {type: string, description: "Of a state: the swarm that its swarm was rebuilt from."}
+        RebuiltAt: {type: string, format: date-time}
         Volumes: {type: array, items: {type: string}}
     RebuildReport:
       type: object
@@ -3196,6 +3234,11 @@ components:
               Snapshot: {$ref: "#/components/schemas/BackupSnapshot"}
               OtherHistory: {type: boolean, description: The slot also has snapshots of other volumes.}
               Restoring: {type: boolean}
+              LaterSnapshots: {type: boolean, description: Snapshots from after an earlier state were left out.}
+              Choices:
+                type: array
+                description: In place of `Snapshot` if a volume was recreated, the last snapshot of each history.
+                items: {$ref: "#/components/schemas/BackupSnapshot"}
         LocalImages: {type: array, items: {type: string}, description: The images that came from no registry.}
         Images:
           type: array
@@ -3211,6 +3254,7 @@ components:
               Loaded: {type: boolean, description: This request has loaded it from the snapshot.}
               Error: {type: string, description: Why it could not be loaded.}
         AutoLock: {type: boolean}
+        Rehearsal: {type: boolean}
     SlotRequestResult:
       type: object
       required: [ID]

@@ -158,16 +158,19 @@ struct control_request {
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	bool to_good;         /* with `rollback`: skip versions that have not succeeded */
 	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
-	struct token_edit *token_edit;  /* TOKEN_UPDATE; model/wire/grants.h */
-	struct stack_request *stack;    /* STACK_x; model/wire/stack_request.h */
-	struct proxy_settings *proxy;   /* PROXY_SET; model/swarm/proxy.h */
-	struct quota_spec *quota;       /* QUOTA_SET; model/swarm/stack_record.h */
-	struct oidc_rule_spec *oidc;    /* OIDC_SET */
-	char *snapshot;                 /* SLOT_RESTORE: restic's full ID */
-	int64_t taken;                  /* SLOT_RESTORE: the snapshot's time */
-	uint64_t sequence;              /* SLOT_RESTORE: its number; an older leader uses `taken` */
-	char *kept;                     /* SLOT_RESTORE: a kept volume, in place of `snapshot` */
-	struct volume_results *results; /* VOLUME_RESULTS; model/wire/volume_order.h */
+	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
+	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */
+	struct proxy_settings *proxy;  /* PROXY_SET; model/swarm/proxy.h */
+	struct quota_spec *quota;      /* QUOTA_SET; model/swarm/stack_record.h */
+	struct oidc_rule_spec *oidc;   /* OIDC_SET */
+	char *snapshot;                /* SLOT_RESTORE: restic's full ID */
+	int64_t taken;                 /* SLOT_RESTORE: the snapshot's time */
+	uint64_t sequence;             /* SLOT_RESTORE: its number; an older leader uses `taken` */
+	char *kept;                    /* SLOT_RESTORE: a kept volume, in place of `snapshot` */
+	struct restore_source
+		*source; /* SLOT_RESTORE: the snapshot's tags; NULL if a manager is old */
+	bool foreign;    /* SLOT_RESTORE: the user has named that source */
+	struct volume_results *results;      /* VOLUME_RESULTS; model/wire/volume_order.h */
 	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */
 	struct stack_follow *follow;         /* FOLLOW_x; model/swarm/stack_follow.h */
 	struct image_follow *image_follow;   /* IMAGE_FOLLOW; model/swarm/image_follow.h */
@@ -240,6 +243,7 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
 #define CONTROL_SLOT_DATA_FEATURE "moving or backing up volumes"
 #define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
+#define CONTROL_FROM_FEATURE "restoring another service's snapshot"
 #define CONTROL_KEPT_FEATURE "restoring a kept volume"
 
 /*

@@ -11,6 +11,7 @@
 #include "base/limits/swarm/oidc.h"
 #include "base/str.h"
 #include "manager/control/control_access.h"
+#include "manager/rules/stack_life.h"
 #include "model/oidc/person.h"
 
 #define DEFAULT_LIFETIME_NS (NS_PER_SEC * 15 * 60)
@@ -113,6 +114,18 @@ static void client_settings_share(struct control *c, const struct oidc_rule_spec
 			changed, spec->token.name, secret->n ? "" : ", which has no secret");
 }
 
+/* A rule that replaces `old`, which may be NULL, keeps the tenures of the stacks that both have. */
+static void rule_tenures_set(const struct control *c, const struct oidc_rule *old,
+			     struct oidc_rule *rule)
+{
+	const struct strs none = {0};
+
+	for (size_t i = 0; old && i < old->tenures.n; i++)
+		table_copy(&stack_tenure_table, LIST_ADD(&rule->tenures), &old->tenures.v[i]);
+	stack_tenures_update(c->view, old ? &old->spec.token.stacks : &none,
+			     &rule->spec.token.stacks, c->now_ns, &rule->tenures);
+}
+
 int control_oidc_set(struct control *c, const struct control_request *r, struct err *e)
 {
 	char id[ID_CLUSTER_LEN + 1];
@@ -151,6 +164,7 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 	c->new_id(c->new_id_arg, id);
 	rule = object_new(KIND_OIDC_RULE, id, c->now_ns);
 	table_copy(&oidc_rule_spec_table, &rule->spec, &spec);
+	rule_tenures_set(c, old, rule);
 	changes_create(c->out, &rule->o);
 	if (oidc_rule_is_for_people(&spec))
 		client_settings_share(c, &spec);

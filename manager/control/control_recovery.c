@@ -11,6 +11,8 @@
 #include "base/str.h"
 #include "manager/control/control_volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/stack_life.h"
+#include "manager/rules/volume_pairs.h"
 #include "manager/store/store_time.h"
 #include "model/swarm/service.h"
 #include "model/swarm/slot_view.h"
@@ -148,12 +150,94 @@ static void recovery_warn(const struct slot_request *x)
 
 /* ---- Restores ---- */
 
+/* Returns the request's snapshot, as far as ownership depends on it. Its texts are borrowed. */
+static struct restic_snapshot source_snapshot(const struct control_request *r)
+{
+	return (struct restic_snapshot){.time = r->taken,
+					.swarm = r->source->swarm,
+					.stack = r->source->stack,
+					.life = r->source->life};
+}
+
+/*
+ * Checks that the caller may use the snapshot. Its node checks that it is of the slot's own stack,
+ * or for a foreign one, that it is of the source which is checked here.
+ */
+static int source_access_check(const struct slot_request *x, struct err *e)
+{
+	struct restic_snapshot snapshot;
+	struct stack_tenure tenure;
+
+	if (x->r->foreign && !(x->r->source && x->r->source->service))
+		return err_set(e, -EINVAL, "the request lacks the snapshot's source");
+	if (!x->r->source)
+		return 0;
+	snapshot = source_snapshot(x->r);
+	if (!token_sees_snapshot(x->c->view, x->c->token, &snapshot))
+		return err_set(e, -ENOENT, "no snapshot of volumes has the ID \"%s\"",
+			       x->r->snapshot);
+	tenure = stack_tenure_latest(x->c->view, x->d->stack);
+	if (!x->r->foreign && !access_is_scoped(x->c->token) &&
+	    swarm_is_in_lineage(x->c->view, snapshot.swarm) &&
+	    !stack_tenure_includes(&tenure, &snapshot))
+		WARN(x,
+		     "Snapshot %.8s is of an earlier stack %s, which was removed before one of the "
+		     "present tokens got that name. It may be another team's.",
+		     x->r->snapshot, x->d->stack);
+	return 0;
+}
+
 static int snapshot_check(const struct slot_request *x, struct err *e)
 {
 	if (!str_is_set(x->r->snapshot) || strlen(x->r->snapshot) != ID_HOST_LEN ||
 	    strspn(x->r->snapshot, "0123456789abcdef") != ID_HOST_LEN)
 		return err_set(e, -EINVAL, "the request lacks the full ID of a snapshot");
-	return repository_need(x->c->view, e);
+	return repository_need(x->c->view, e) < 0 ? e->code : source_access_check(x, e);
+}
+
+/* Refuses to replace a volume that the source uses too. */
+static int source_spare(const struct slot_request *x, const struct slot_operation *op,
+			struct err *e)
+{
+	const struct restore_source *source = op->foreign;
+	const struct service *svc =
+		(const struct service *)store_named(x->c->view, KIND_SERVICE, source->service);
+	const char *node = svc ? sticky_node(svc->sticky, source->slot) : NULL;
+
+	if (!node || (str_same(svc->o.id, x->d->service) && source->slot == x->d->slot) ||
+	    (!str_same(node, op->to) && !str_same(node, op->from)))
+		return 0;
+	LIST_EACH (pair, &source->pairs)
+		if (slot_mounts_volume(svc, &svc->spec.task, source->slot, pair->name))
+			return err_set(e, -EINVAL,
+				       "%s.%" PRIu64 " uses the same volume %.200s, which would be "
+				       "replaced; give the target a volume of its own",
+				       source->service, source->slot, pair->name);
+	return 0;
+}
+
+/* Makes the operation one that restores another slot's snapshot on `node`, if that is known. */
+static int foreign_build(struct slot_request *x, struct slot_operation *op, const char *node,
+			 struct err *e)
+{
+	struct restore_source source = *x->r->source; /* shallow copy */
+	CLEANUP(strmap_done) struct strmap volumes = {0};
+	auto_buf names = BUF_INIT(SIZE_MAX);
+
+	source.pairs.n = 0;
+	op->foreign = table_dup(&restore_source_table, &source);
+	slot_operation_volumes(x->d, &volumes);
+	if (control_feature_need(x->c, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE, e) < 0 ||
+	    volume_pairs_make(x->svc, x->d->slot, &volumes, op->foreign, e) < 0 ||
+	    source_spare(x, op, e) < 0 ||
+	    (node && target_check(x, store_node(x->c->view, node), e) < 0))
+		return e->code;
+	LIST_EACH (pair, &op->foreign->pairs)
+		(void)buf_addf(&names, "%s%s as %s", names.len ? ", " : "", pair->from, pair->name);
+	WARN(x, "%s.%" PRIu64 " gets %s data of %s.%" PRIu64 ": %s.", x->svc->spec.name, x->d->slot,
+	     volumes.n < source.volumes.n ? "a part of the" : "the", source.service, source.slot,
+	     buf_text(&names));
+	return 0;
 }
 
 static bool node_reports_volume(const struct store *s, const struct node *n, const char *name)
@@ -255,6 +339,8 @@ static int restore_build(struct slot_request *x, struct err *e)
 	op->taken = r->taken;
 	op->sequence = r->sequence;
 	op->partial = r->kept && x->partial;
+	if (r->foreign && !r->kept && foreign_build(x, op, to || departs ? to : x->d->node, e) < 0)
+		return e->code;
 	recovery_warn(x);
 	if (departs)
 		departure_warn(x);

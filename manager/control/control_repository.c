@@ -33,6 +33,9 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 			xasprintf("earlier snapshots stay in %s; back up each service again with "
 				  "`shoal backup run`",
 				  old->repository.location);
+	if (old && old->repository.rehearsal && !given->repository.rehearsal)
+		strs_add(&c->answer->warnings,
+			 "this swarm is no longer a rehearsal, and now writes to the repository");
 	if (old)
 		changes_update(c->out, &old->o, object_clone(&next.o), c->now_ns);
 	else

@@ -6,6 +6,7 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
 #include "manager/control/control_canary.h"
@@ -24,6 +25,7 @@
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
+#include "manager/rules/stack_life.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 
@@ -58,6 +60,7 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 		return rc;
 	}
 	s->spec_version = s->template_version = store_version(c->view);
+	s->stack_life = stack_life_for(c->view, access_stack_of(&s->o));
 	if (service_is_job(&s->spec))
 		job_create(c, s);
 	deployment_begin(s, c->now_ns);
@@ -388,6 +391,8 @@ int control_service_update(struct control *c, const struct control_request *r, s
 		object_free(&s->o);
 		return rc;
 	}
+	if (!str_same(access_stack_of(o), access_stack_of(&s->o)))
+		s->stack_life = stack_life_for(c->view, access_stack_of(&s->o));
 	changes_update(c->out, o, &s->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	control_ports_opened_warn(c, (const struct service *)o, &s->spec);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "manager/control/control_access.h"
 #include "manager/quota/quota.h"
+#include "manager/rules/stack_life.h"
 #include "model/swarm/grant.h"
 #include "model/wire/grants.h"
 
@@ -153,6 +154,7 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	t->hash = (struct bytes){xmemdup(r->token->hash.p, SHA256_LEN), SHA256_LEN};
 	t->expires = r->token->expires ? c->now_ns + r->token->expires : 0;
 	t->clock = c->clock;
+	stack_tenures_update(c->view, &(struct strs){0}, &t->spec.stacks, c->now_ns, &t->tenures);
 	changes_create(c->out, &t->o);
 	control_token_warn(c, &t->spec);
 	str_set(&c->answer->id, id);
@@ -247,6 +249,7 @@ int control_token_update(struct control *c, const struct control_request *r, str
 		object_unref(&t->o);
 		return err_wrap(e, "cannot update token %s", old->spec.name);
 	}
+	stack_tenures_update(c->view, &old->spec.stacks, &t->spec.stacks, c->now_ns, &t->tenures);
 	t->revision++;
 	if (edit_narrows(edit, old, t))
 		t->narrowed = t->revision;

@@ -412,6 +412,8 @@ static int backup_build(struct slot_request *x, struct err *e)
 
 	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || source_check(x, e) < 0)
 		return e->code;
+	if (!store_repository_is_writable(x->c->view))
+		return err_set(e, -EINVAL, REPOSITORY_REHEARSAL);
 	if (b && b->running && b->waiting)
 		return err_set(e, -EBUSY, "a backup is in progress: %s", b->waiting);
 	if (b && b->running)

@@ -73,9 +73,9 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	bool again = b->retries && slot_step_elapsed(x, b->ended, LIMIT_BACKUP_RETRY_S);
 	auto_free char *id = NULL;
 
-	if ((!scheduled && !again) || !store_repository(x->store) || slot_operation_of(x->d) ||
-	    member_is_busy(x) || !node_id_is_ready(x->store, x->d->node) ||
-	    x->d->volumes.n == x->d->borrowed.n ||
+	if ((!scheduled && !again) || !store_repository_is_writable(x->store) ||
+	    slot_operation_of(x->d) || member_is_busy(x) ||
+	    !node_id_is_ready(x->store, x->d->node) || x->d->volumes.n == x->d->borrowed.n ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
 		return;
 	if (!slot_step_reached(x, maintenance_backup_resumes(x->store, x->svc, b, x->step->now_ns)))
@@ -114,7 +114,7 @@ static void backup_step(struct slot_step *x, const char *was)
 	b->started = MIN_OF(b->started, now);
 	b->ended = MIN_OF(b->ended, now);
 	b->succeeded = MIN_OF(b->succeeded, now);
-	if (b->running && (!x->svc || !store_repository(x->store)))
+	if (b->running && (!x->svc || !store_repository_is_writable(x->store)))
 		slot_backup_end(b, "the service was removed, or backups were disabled", now);
 	else if (b->running && (slot_data_holds(x->d) || !str_same(was, x->d->node)))
 		slot_backup_end(b, BACKUP_OVERTAKEN, now);
@@ -475,7 +475,8 @@ static void volumes_repository_event(struct controller *controller, const struct
 				     const struct swarm_repository *old,
 				     const struct swarm_repository *cur)
 {
-	volumes_of(controller)->all |= !old || !cur || old->prune.ended != cur->prune.ended;
+	volumes_of(controller)->all |=
+		!old || !cur || old->prune.ended != cur->prune.ended || old->repository.rehearsal;
 }
 
 static void volumes_end(struct controller *controller)

@@ -80,7 +80,7 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 	else if (d->standby)
 		table_done(&writer_lease_table, &d->standby->lease);
 	/* The slot has made no backup yet, as after a rebuild, but its data has one. */
-	if (op->snapshot && d->backup && !d->backup->succeeded) {
+	if (op->snapshot && !op->foreign && d->backup && !d->backup->succeeded) {
 		d->backup->succeeded = op->taken;
 		d->backup->bytes = op->progress.total;
 	}

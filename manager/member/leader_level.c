@@ -33,6 +33,7 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 			CONTROL_GUARD_FEATURE);
 	feature_use_add(u, r->stack && r->stack->expires, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE);
 	feature_use_add(u, r->kept, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE);
+	feature_use_add(u, r->foreign, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE);
 }
 
 int leader_level_check(const struct store *s, const char *leader, const struct control_request *r,

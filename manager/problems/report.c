@@ -165,6 +165,11 @@ static const struct {
 				     "not share it, load it "
 				     "on the leader, or deploy one from a registry.",
 				     false},
+	[PROBLEM_REHEARSAL] =
+		{"rehearsal",
+		 "Remove this swarm after the test. To make it the real one, stop the "
+		 "other swarm and run `shoal backup enable`.",
+		 false},
 	[PROBLEM_STANDBY_MISSING] = {"standby-missing",
 				     "`shoal service data` shows the progress. A standby needs "
 				     "another active node that could run the task.",

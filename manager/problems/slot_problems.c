@@ -87,6 +87,8 @@ static void backup_check(const struct slot_survey *x)
 			  : b->running ? "a backup is still running"
 				       : "no scheduled backup has run since";
 
+	if (store_repository(x->store) && !store_repository_is_writable(x->store))
+		return; /* PROBLEM_REHEARSAL stands for all slots */
 	if (scheduled && b && backup_is_overdue(labels, x->v))
 		slot_report(x, PROBLEM_BACKUP_OVERDUE, true, "has no recent backup",
 			    b->succeeded ? xasprintf("Its latest backup is %s old: %s.",
@@ -288,6 +290,15 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 	removed_slots_visit(s, now_ns, slot_check, &(struct slot_survey){.store = s, .sink = sink});
 	if (!r)
 		return;
+	if (r->repository.rehearsal) {
+		problem_report(sink,
+			       &(struct problem_draft){
+				       .code = PROBLEM_REHEARSAL,
+				       .message = "It was rebuilt with --rehearse, so it writes "
+						  "nothing to the repository."},
+			       "This swarm is a rehearsal, and takes no backups");
+		return;
+	}
 	postdated_check(r, now_ns, sink);
 	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
 	if (!maintenance_is_postponed(r) || now_ns - MAX_OF(r->prune.succeeded, r->o.created) >

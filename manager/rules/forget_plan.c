@@ -7,7 +7,7 @@
 #include "manager/rules/image_backups.h"
 #include "model/swarm/snapshot_retention.h"
 
-static const struct retention state_retention = {.last = 10, .daily = 14, .monthly = 6};
+static const struct forget_slot state_retention = {.keep = {.last = 10, .daily = 14, .monthly = 6}};
 
 static void ids_sort(struct strs *ids)
 {
@@ -54,8 +54,12 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 		if (strs_has(snapshots, latest) &&
 		    maintenance_retention(store_service(s, d->service), &keep))
 			*LIST_ADD(&p->slots) =
-				(struct forget_slot){xstrdup(latest), xstrdup(d->service_name),
-						     xstrdup(d->stack), d->slot, keep};
+				(struct forget_slot){xstrdup(latest),
+						     xstrdup(d->service_name),
+						     xstrdup(d->stack),
+						     d->slot,
+						     keep,
+						     stack_tenure_latest(s, d->stack)};
 	}
 	ids_sort(&p->spared);
 	plan_images_read(p, s);
@@ -78,8 +82,8 @@ void forget_plan_done(struct forget_plan *p)
 }
 
 /* Returns the retention that the snapshot brings to its history, or NULL. */
-static const struct retention *retention_of(const struct forget_plan *p,
-					    const struct restic_snapshot *s)
+static const struct forget_slot *retention_of(const struct forget_plan *p,
+					      const struct restic_snapshot *s)
 {
 	const struct forget_slot *slot =
 		p->slots.n ? bsearch(&s->id, p->slots.v, p->slots.n, sizeof *p->slots.v, str_order)
@@ -89,7 +93,7 @@ static const struct retention *retention_of(const struct forget_plan *p,
 		return &state_retention;
 	return slot && slot->slot == s->slot && str_same(slot->service, s->service) &&
 			       str_same(slot->stack, s->stack)
-		       ? &slot->keep
+		       ? slot
 		       : NULL;
 }
 
@@ -116,15 +120,19 @@ static int series_order(const void *left, const void *right)
 }
 
 /* Applies the retention to each series of one history. */
-static void history_forget(const struct forget_plan *p, const struct restic_snapshot *const *v,
-			   size_t n, const struct retention *keep, struct strs *ret)
+static void history_forget(const struct forget_plan *p, const struct restic_snapshot **v,
+			   size_t all, const struct forget_slot *slot, struct strs *ret)
 {
-	auto_free bool *kept = xcalloc(n, sizeof *kept);
+	auto_free bool *kept = xcalloc(all, sizeof *kept);
+	size_t n = 0;
 
+	for (size_t i = 0; i < all; i++)
+		if (stack_tenure_includes(&slot->tenure, v[i]))
+			v[n++] = v[i];
 	for (size_t first = 0, end = 0; first < n; first = end) {
 		while (end < n && str_same(v[first]->series, v[end]->series))
 			end++;
-		retention_select(v + first, end - first, keep, p->now_ns, kept + first);
+		retention_select(v + first, end - first, &slot->keep, p->now_ns, kept + first);
 	}
 	for (size_t i = 0; i < n; i++)
 		if (!kept[i] && !ids_have(&p->spared, v[i]->id))
@@ -174,7 +182,7 @@ void forget_plan_apply(const struct forget_plan *p, const struct restic_snapshot
 			own[n++] = s;
 	qsort(own, n, sizeof(void *), series_order);
 	for (size_t first = 0, end = 0; first < n; first = end) {
-		const struct retention *keep = NULL;
+		const struct forget_slot *keep = NULL;
 
 		for (; end < n && history_order(own[first], own[end]) == 0; end++)
 			keep = keep ? keep : retention_of(p, own[end]);

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "manager/rules/maintenance.h"
-#include "model/swarm/restic_snapshot.h"
+#include "manager/rules/stack_life.h"
 
 /* A slot's new snapshot, whose history gets the slot's retention. */
 struct forget_slot {
@@ -14,6 +14,7 @@ struct forget_slot {
 	char *service, *stack;
 	uint64_t slot;
 	struct retention keep;
+	struct stack_tenure tenure; /* snapshots outside it may be another team's, and stay */
 };
 
 struct forget_plan {

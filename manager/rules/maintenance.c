@@ -3,8 +3,11 @@
  */
 #include "manager/rules/maintenance.h"
 
+#include <inttypes.h>
+
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
+#include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -23,6 +26,8 @@ bool maintenance_state_is_pending(const struct store *s)
 	const struct slot_data *d;
 	struct store_walk w;
 
+	if (!store_repository_is_writable(s))
+		return false;
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		if (slot_has_snapshot_since(d, run->error ? run->ended : run->succeeded) &&
 		    !d->backup->error)
@@ -44,6 +49,20 @@ bool maintenance_retention(const struct service *svc, struct retention *ret)
 	return svc && !svc->pending_delete && !svc->retention_delay &&
 	       strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
+}
+
+void maintenance_origin_tags_add(const struct store *s, struct strs *args)
+{
+	const struct swarm_repository *r = store_repository(s);
+	const char *origin = NULL;
+
+	STRS_EACH (id, &r->origins)
+		if (!str_same(id, store_cluster(s)->o.id)) /* a take-over keeps the ID */
+			origin = id;
+	if (origin)
+		*LIST_ADD(args) =
+			xasprintf("--tag=" RESTIC_TAG_ORIGIN "%s," RESTIC_TAG_REBUILT "%" PRId64,
+				  origin, (int64_t)(r->rebuilt / NS_PER_SEC));
 }
 
 bool maintenance_is_postponed(const struct swarm_repository *r)

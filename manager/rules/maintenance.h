@@ -31,6 +31,8 @@ bool maintenance_repository_is_busy(const struct store *s);
  */
 int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
 				   const struct slot_backup *b, int64_t now_ns);
+/* Adds the arguments of `restic backup` that say which swarm this one was rebuilt from, if any. */
+void maintenance_origin_tags_add(const struct store *s, struct strs *args);
 /* Returns whether only a lock has stopped the latest retention. */
 bool maintenance_is_postponed(const struct swarm_repository *r);
 /* Returns false if the service, which may be NULL, is to keep all its snapshots. */

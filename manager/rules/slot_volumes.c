@@ -15,6 +15,11 @@
 #include "model/value/one_off.h"
 #include "scheduler/scheduler.h"
 
+bool store_repository_is_writable(const struct store *s)
+{
+	return store_repository(s) && !store_repository(s)->repository.rehearsal;
+}
+
 const struct slot_data *store_slot_data(const struct store *s, const char *service, uint64_t slot)
 {
 	auto_free char *id = store_count(s, KIND_SLOT_DATA) ? slot_data_id(service, slot) : NULL;
@@ -326,6 +331,9 @@ int slot_target_check(const struct store *s, const struct service *svc, const st
 		return err_set(e, -EINVAL, "the node was removed");
 	if (n->description.feature_level < FEATURE_SLOT_DATA)
 		why = "runs a version of Shoal that cannot copy volumes; upgrade it";
+	else if (slot_operation_of(d) && d->operation->foreign &&
+		 n->description.feature_level < FEATURE_RESTORE_FROM)
+		why = "runs a version of Shoal that cannot restore with --from; upgrade it";
 	else if (n->spec.availability != AVAILABILITY_ACTIVE)
 		why = "is drained or paused";
 	else if (!scheduler_allows(&svc->spec.task, n))

@@ -11,6 +11,8 @@
 
 #define store_repository(s) \
 	((const struct swarm_repository *)store_get(s, KIND_REPOSITORY, REPOSITORY_ID))
+/* Returns whether the swarm has a repository that it may write to, which a rehearsal has not. */
+bool store_repository_is_writable(const struct store *s);
 /* Returns the slot's object, or NULL. */
 const struct slot_data *store_slot_data(const struct store *s, const char *service, uint64_t slot);
 /* Returns the service's object that follows `after`, its first one for NULL, or NULL at the end. */

@@ -217,6 +217,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 		   (o = order_add(x, op->to, ORDER_FETCH, op->step, op->copy))) {
 		order_volumes_set(x, o, slot_operation_volumes);
 		o->snapshot = xstrdup(op->snapshot);
+		o->foreign = table_dup(&restore_source_table, op->foreign);
 		repository_add(x);
 	}
 }
@@ -269,6 +270,7 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	o->pause_ms = label_ms(x->svc, SNAPSHOT_PAUSE_LABEL);
 	o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
 	o->by_token = b->by_token;
+	o->stack_life = x->svc->stack_life;
 	repository_add(x);
 }
 

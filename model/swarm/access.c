@@ -26,6 +26,15 @@ static const struct field access_token_spec_fields[] = {
 #undef T
 TABLE_DEFINE(access_token_spec, access_token_spec_fields, TABLE_REST(access_token_spec));
 
+#define T struct stack_tenure
+static const struct field stack_tenure_fields[] = {
+	FIELD_STR(T, 1, stack, NULL, 0),
+	FIELD_U64(T, 2, life, NULL, 0),
+	FIELD_TIME(T, 3, since, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(stack_tenure, stack_tenure_fields, TABLE_REST(stack_tenure));
+
 #define T struct access_token
 static const struct field access_token_fields[] = {
 	OBJECT_FIELDS(T),
@@ -39,6 +48,7 @@ static const struct field access_token_fields[] = {
 	FIELD_STR(T, 20, rule, "RuleID", FIELD_OMIT),
 	FIELD_STR(T, 21, identity, "Identity", FIELD_OMIT),
 	CLOCK_MARK_FIELDS(T, 22, clock),
+	FIELD_LIST(T, 30, tenures, NULL, 0, stack_tenure),
 };
 #undef T
 TABLE_DEFINE(access_token, access_token_fields, TABLE_REST(access_token));
@@ -67,6 +77,7 @@ TABLE_DEFINE(oidc_rule_spec, oidc_rule_spec_fields, TABLE_REST(oidc_rule_spec));
 static const struct field oidc_rule_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_OBJ(T, 10, spec, "Spec", 0, oidc_rule_spec),
+	FIELD_LIST(T, 11, tenures, NULL, 0, stack_tenure),
 };
 #undef T
 TABLE_DEFINE(oidc_rule, oidc_rule_fields, TABLE_REST(oidc_rule));

@@ -30,19 +30,34 @@ struct access_token_spec {
 };
 extern const struct table access_token_spec_table;
 
+/* Since when a token or rule has had a stack or pattern. See manager/rules/stack_life.h. */
+struct stack_tenure {
+	char *stack;
+	uint64_t life; /* the first life of the stack whose snapshots it may use */
+	int64_t since; /* the same as a date, for snapshots that name no life */
+	struct table_rest *rest;
+};
+extern const struct table stack_tenure_table;
+
+struct stack_tenures {
+	struct stack_tenure *v;
+	size_t n;
+};
+
 /* KIND_TOKEN. */
 struct access_token {
 	struct object o;
 	struct access_token_spec spec;
-	int64_t expires;         /* in ns since the epoch; 0 means never */
-	struct clock_mark clock; /* when `expires` was set */
-	struct bytes hash;       /* SHA-256 of the secret; never in an API response */
-	int64_t last_used;       /* 0 if no use was recorded */
-	uint64_t revision;       /* counts the updates by admins */
-	uint64_t narrowed;       /* the last revision that took a permission away */
-	int64_t renewed;         /* when an update last set `expires`, or 0 */
-	char *rule;              /* the ID of the OIDC rule that issued it, or NULL */
-	char *identity;          /* the job or person that got it from that rule */
+	int64_t expires;              /* in ns since the epoch; 0 means never */
+	struct clock_mark clock;      /* when `expires` was set */
+	struct bytes hash;            /* SHA-256 of the secret; never in an API response */
+	int64_t last_used;            /* 0 if no use was recorded */
+	uint64_t revision;            /* counts the updates by admins */
+	uint64_t narrowed;            /* the last revision that took a permission away */
+	int64_t renewed;              /* when an update last set `expires`, or 0 */
+	char *rule;                   /* the ID of the OIDC rule that issued it, or NULL */
+	char *identity;               /* the job or person that got it from that rule */
+	struct stack_tenures tenures; /* empty if a rule issued it; those of the rule count */
 	struct table_rest *rest;
 };
 extern const struct table access_token_table;
@@ -69,6 +84,7 @@ extern const struct table oidc_rule_spec_table;
 struct oidc_rule {
 	struct object o;
 	struct oidc_rule_spec spec;
+	struct stack_tenures tenures;
 	struct table_rest *rest;
 };
 extern const struct table oidc_rule_table;

@@ -17,6 +17,7 @@ static const struct field repository_fields[] = {
 	FIELD_STR(T, 7, known_hosts, NULL, 0),
 	FIELD_STR(T, 8, ca, NULL, 0),
 	FIELD_STR(T, 9, key, NULL, 0),
+	FIELD_BOOL(T, 15, rehearsal, "Rehearsal", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(repository, repository_fields, TABLE_REST(repository));
@@ -48,6 +49,15 @@ enum repository_error repository_run_error(const struct repository_run *run)
 								: legacy_error_code(run->error);
 }
 
+#define T struct rebuild_gap
+static const struct field rebuild_gap_fields[] = {
+	FIELD_U64(T, 1, after, NULL, 0),
+	FIELD_U64(T, 2, until, NULL, 0),
+	FIELD_U32(T, 3, origins, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(rebuild_gap, rebuild_gap_fields, TABLE_REST(rebuild_gap));
+
 #define T struct swarm_repository
 static const struct field swarm_repository_fields[] = {
 	OBJECT_FIELDS(T),
@@ -58,6 +68,8 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_TIME(T, 14, pruned, "PrunedAt", FIELD_OMIT),
 	FIELD_STRS(T, 15, origins, "RebuiltFrom", FIELD_OMIT),
 	FIELD_STR(T, 16, rebuilt_from, NULL, 0),
+	FIELD_TIME(T, 40, rebuilt, NULL, 0),
+	FIELD_LIST(T, 41, gaps, NULL, 0, rebuild_gap),
 	FIELD_STR(T, 17, highest_dated, NULL, 0),
 	FIELD_I64(T, 18, highest_date, NULL, 0), /* not a time that follows the swarm's clock */
 	FIELD_PTR(T, 19, images, "Images", FIELD_OMIT, image_backups),

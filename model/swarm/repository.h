@@ -22,9 +22,14 @@ struct repository {
 	char *known_hosts;        /* for SFTP */
 	char *ca;                 /* PEM roots of an HTTPS server, besides the system's */
 	char *key; /* restic's ID of the key of `password`, so that it tries no other; or NULL */
+	bool rehearsal; /* the swarm only reads it; engine_restic_run() refuses all else */
 	struct table_rest *rest;
 };
 extern const struct table repository_table;
+
+#define REPOSITORY_REHEARSAL                                                                    \
+	"this swarm is a rehearsal, and writes nothing to the repository; to make it the real " \
+	"one, run `shoal backup enable`"
 
 enum repository_error {
 	REPOSITORY_ERROR_OTHER,  /* also if there is no error */
@@ -50,6 +55,14 @@ extern const struct table repository_run_table;
 /* Returns the code of the latest attempt's error, whichever version has recorded it. */
 enum repository_error repository_run_error(const struct repository_run *run);
 
+/* The snapshots that a rebuild from an earlier state has left out, by their numbers. */
+struct rebuild_gap {
+	uint64_t after, until;
+	uint32_t origins; /* it applies to the swarms among that many of the first `origins` */
+	struct table_rest *rest;
+};
+extern const struct table rebuild_gap_table;
+
 /* KIND_REPOSITORY */
 struct swarm_repository {
 	struct object o;
@@ -60,6 +73,8 @@ struct swarm_repository {
 	int64_t pruned;              /* when such a run last freed their space */
 	struct strs origins;         /* the swarms that this one was rebuilt from, oldest first */
 	char *rebuilt_from; /* the snapshot of the state that the latest rebuild restored */
+	int64_t rebuilt;    /* when a rebuild gave the swarm its ID, or 0 */
+	LIST_OF(struct rebuild_gap) gaps;
 	/* This swarm's snapshot with the highest date as of the latest listing, and that date. */
 	char *highest_dated;
 	int64_t highest_date;

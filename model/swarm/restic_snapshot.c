@@ -14,6 +14,7 @@
 #define UPTIME_DIGITS 9
 #define NEEDS_DIGITS 16
 #define IMAGE_ID_PREFIX "sha256:"
+#define SECONDS_MAX (INT64_MAX / NS_PER_SEC)
 
 /* One snapshot as restic prints it. */
 struct listed {
@@ -58,16 +59,38 @@ static const char *tag_value(const struct listed *l, const char *prefix)
 	return value;
 }
 
+/* Returns the value of a tag, or 0 if it is no number. */
+static uint64_t tag_number(const struct listed *l, const char *prefix)
+{
+	const char *text = tag_value(l, prefix);
+
+	return is_number(text, NUMBER_DIGITS) ? strtoull(text, NULL, 10) : 0;
+}
+
+static bool tag_names_series(const char *tag)
+{
+	static const char *const others[] = {RESTIC_TAG_SEQUENCE, RESTIC_TAG_UPTIME,
+					     RESTIC_TAG_LIFE, RESTIC_TAG_ORIGIN,
+					     RESTIC_TAG_REBUILT};
+
+	for (size_t i = 0; i < ARRAY_LEN(others); i++)
+		if (str_has_prefix(tag, others[i]))
+			return false;
+	return true;
+}
+
 /* Reads the tags that differ for each snapshot, and joins the others. It ignores invalid ones. */
 static void series_read(struct restic_snapshot *s, struct listed *l)
 {
-	const char *sequence = tag_value(l, RESTIC_TAG_SEQUENCE);
+	const char *origin = tag_value(l, RESTIC_TAG_ORIGIN);
 	const char *uptime = str_or_empty(tag_value(l, RESTIC_TAG_UPTIME));
 	auto_buf series = BUF_INIT(SIZE_MAX);
 
-	if (is_number(sequence, NUMBER_DIGITS))
-		s->sequence = strtoull(sequence, NULL, 10);
+	s->sequence = tag_number(l, RESTIC_TAG_SEQUENCE);
 	s->numbered = s->sequence;
+	s->life = tag_number(l, RESTIC_TAG_LIFE);
+	s->origin = consists_of(origin, NAME_CHARACTERS) ? xstrdup(origin) : NULL;
+	s->rebuilt = (int64_t)MIN_OF(tag_number(l, RESTIC_TAG_REBUILT), SECONDS_MAX) * NS_PER_SEC;
 	if (strspn(uptime, "0123456789abcdef") == BOOT_DIGITS && uptime[BOOT_DIGITS] == '-' &&
 	    is_number(uptime + BOOT_DIGITS + 1, UPTIME_DIGITS)) {
 		s->boot = (uint32_t)strtoul(uptime, NULL, 16);
@@ -77,8 +100,7 @@ static void series_read(struct restic_snapshot *s, struct listed *l)
 	STRS_EACH (tag, &l->tags)
 		if (s->is_state && str_has_prefix(tag, RESTIC_TAG_NEEDS))
 			strs_add(&s->needs, tag + strlen(RESTIC_TAG_NEEDS));
-		else if (!str_has_prefix(tag, RESTIC_TAG_SEQUENCE) &&
-			 !str_has_prefix(tag, RESTIC_TAG_UPTIME))
+		else if (tag_names_series(tag))
 			(void)buf_addf(&series, "%s,", tag);
 	s->series = xstrdup(buf_text(&series));
 }
@@ -249,6 +271,7 @@ void restic_snapshots_done(struct restic_snapshots *list)
 		free(s->stack);
 		free(s->history);
 		free(s->series);
+		free(s->origin);
 		strs_done(&s->volumes);
 		strs_done(&s->needs);
 	}

@@ -25,6 +25,11 @@
  * cannot displace the others.
  */
 #define RESTIC_TAG_BY_TOKEN "by-token"
+/* The life of the slot's stack; see manager/rules/stack_life.h. */
+#define RESTIC_TAG_LIFE "stack-life="
+/* Of a state: the swarm that this one was rebuilt from, and when, in seconds since the epoch. */
+#define RESTIC_TAG_ORIGIN "rebuilt-from="
+#define RESTIC_TAG_REBUILT "rebuilt-at="
 /* One more than the highest number in the repository when the snapshot was taken. */
 #define RESTIC_TAG_SEQUENCE "sequence="
 /* The start of the host's boot ID, and the seconds since that boot. They reveal a clock's steps. */
@@ -45,6 +50,9 @@ struct restic_snapshot {
 	bool is_state;                   /* otherwise it has a service, a slot and a history */
 	char *service, *stack, *history; /* `stack` may be NULL */
 	uint64_t slot;
+	uint64_t life;   /* 0 without the tag */
+	char *origin;    /* NULL without the tag */
+	int64_t rebuilt; /* 0 without the tag */
 	struct strs volumes;
 	uint64_t sequence; /* its number; without the tag, one derived from its date and parent */
 	bool numbered;     /* it has that tag */

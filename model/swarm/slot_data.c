@@ -52,6 +52,7 @@ static const struct field slot_operation_fields[] = {
 	FIELD_BOOL(T, 32, partial, NULL, 0),
 	FIELD_BOOL(T, 33, queued, NULL, 0),
 	FIELD_U64(T, 34, sequence, NULL, 0),
+	FIELD_PTR(T, 40, foreign, NULL, 0, restore_source),
 };
 #undef T
 TABLE_DEFINE(slot_operation, slot_operation_fields, TABLE_REST(slot_operation));

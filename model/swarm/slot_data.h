@@ -7,6 +7,7 @@
 #pragma once
 
 #include "model/swarm/object.h"
+#include "model/swarm/restore_source.h"
 
 /* The name of a standby's copy begins with this, so that its node never deletes it unasked. */
 #define STANDBY_COPY_PREFIX "standby-"
@@ -43,6 +44,7 @@ struct slot_operation {
 	char *source;      /* for a restore without a snapshot: one of the kept volumes on `to` */
 	int64_t taken;     /* for a snapshot or failover: when the data was current */
 	uint64_t sequence; /* for a snapshot: its position in the repository's order, or 0 */
+	struct restore_source *foreign; /* set if another slot has taken the snapshot */
 	bool automatic;
 	bool lossless; /* a failover to a copy that has every write; see LEASE_RETURNED */
 	int64_t started, stopped, ended; /* `stopped` is when the hold began */

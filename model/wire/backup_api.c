@@ -42,6 +42,9 @@ static const struct field restic_snapshot_fields[] = {
 	FIELD_STR(T, 0, history, "History", FIELD_OMIT),
 	FIELD_STRS(T, 0, volumes, "Volumes", FIELD_OMIT),
 	FIELD_U64(T, 0, sequence, "Sequence", FIELD_OMIT),
+	FIELD_STR(T, 0, origin, "RebuiltFrom", FIELD_OMIT),
+	FIELD_TIME(T, 0, rebuilt, "RebuiltAt", FIELD_OMIT),
+	FIELD_U64(T, 0, life, NULL, 0),
 	FIELD_STR(T, 0, series, NULL, 0),
 	FIELD_STRS(T, 0, needs, NULL, 0),
 };
@@ -60,6 +63,8 @@ static const struct field rebuild_slot_fields[] = {
 	FIELD_PTR(T, 0, snapshot, "Snapshot", FIELD_OMIT, restic_snapshot),
 	FIELD_BOOL(T, 0, other_history, "OtherHistory", FIELD_OMIT),
 	FIELD_BOOL(T, 0, restoring, "Restoring", FIELD_OMIT),
+	FIELD_BOOL(T, 0, later, "LaterSnapshots", FIELD_OMIT),
+	FIELD_LIST(T, 0, choices, "Choices", FIELD_OMIT, restic_snapshot),
 };
 #undef T
 static TABLE_DEFINE(rebuild_slot, rebuild_slot_fields);
@@ -85,6 +90,7 @@ static const struct field rebuild_report_fields[] = {
 	FIELD_STRS(T, 0, images, "LocalImages", 0),
 	FIELD_LIST(T, 0, needed, "Images", FIELD_OMIT, rebuild_image),
 	FIELD_BOOL(T, 0, auto_lock, "AutoLock", 0),
+	FIELD_BOOL(T, 0, rehearsal, "Rehearsal", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(rebuild_report, rebuild_report_fields);

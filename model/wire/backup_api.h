@@ -34,9 +34,11 @@ extern const struct table snapshot_list_table; /* an array */
 struct rebuild_slot {
 	char *service;
 	uint64_t slot;
-	struct restic_snapshot *snapshot; /* the newest one, or NULL */
+	struct restic_snapshot *snapshot; /* the one to restore, or NULL */
 	bool other_history;               /* an older one is of other volumes */
 	bool restoring;                   /* an earlier request has started its restore */
+	bool later;                       /* it has snapshots from after an earlier state's time */
+	struct restic_snapshots choices;  /* in place of `snapshot`: the last of each history */
 };
 
 /* An image that came from no registry, and that the rebuilt swarm may run. */
@@ -57,5 +59,6 @@ struct rebuild_report {
 	struct strs images; /* those that came from no registry */
 	LIST_OF(struct rebuild_image) needed;
 	bool auto_lock;
+	bool rehearsal;
 };
 extern const struct table rebuild_report_table;

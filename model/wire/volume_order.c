@@ -17,6 +17,7 @@ static const struct field volume_order_fields[] = {
 	FIELD_STRS(T, 19, spared, NULL, 0),     FIELD_STR(T, 25, last_copy, NULL, 0),
 	FIELD_STR(T, 30, kept, NULL, 0),        FIELD_LIST(T, 31, member_images, NULL, 0, template),
 	FIELD_STRS(T, 32, members, NULL, 0),    FIELD_BOOL(T, 40, by_token, NULL, 0),
+	FIELD_U64(T, 50, stack_life, NULL, 0),  FIELD_PTR(T, 51, foreign, NULL, 0, restore_source),
 };
 #undef T
 TABLE_DEFINE(volume_order, volume_order_fields, TABLE_REST(volume_order));

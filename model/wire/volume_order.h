@@ -45,11 +45,13 @@ struct volume_order {
 	char *peer;            /* a node's ID */
 	char *peer_addr;       /* its "IP:PORT", if this node connects */
 	uint64_t interval_ms;
-	uint64_t pause_ms; /* how long a snapshot may freeze containers */
-	char *command;     /* for `sh -c` in the slot's task, or NULL */
-	bool by_token;     /* the backup gets RESTIC_TAG_BY_TOKEN */
+	uint64_t pause_ms;   /* how long a snapshot may freeze containers */
+	char *command;       /* for `sh -c` in the slot's task, or NULL */
+	bool by_token;       /* the backup gets RESTIC_TAG_BY_TOKEN */
+	uint64_t stack_life; /* for the backup's RESTIC_TAG_LIFE, or 0 */
 	char *snapshot;
-	char *kept;  /* the name of a kept volume */
+	struct restore_source *foreign; /* as in struct slot_operation */
+	char *kept;                     /* the name of a kept volume */
 	char *lease; /* the ID of an ORDER_GRANT_LEASE that this node may have had, or NULL */
 	bool diverged;
 	char *last_copy; /* ORDER_REPLICATE: asks for a new snapshot at once, under this ID */

@@ -150,7 +150,7 @@ bool image_saver_step(struct image_saver *s)
 			attempt_record(s->attempt);
 		return true;
 	}
-	if (!r || maintenance_state_due(store, now) <= now)
+	if (!store_repository_is_writable(store) || maintenance_state_due(store, now) <= now)
 		return false;
 	if (!s->attempt)
 		attempt_begin(s, store, now);

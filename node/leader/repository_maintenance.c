@@ -179,6 +179,7 @@ static void job_plan_state(struct maintenance_job *j)
 
 	*LIST_ADD(args) = xasprintf("--host=%s", j->plan.swarm);
 	strs_add(args, "--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE);
+	maintenance_origin_tags_add(manager_store(m), args);
 	if (j->sequence)
 		strs_add(args, j->sequence);
 	job_plan_images(j, args);
@@ -383,7 +384,8 @@ static void maintenance_fire(struct world_timer *t)
 	mt->soon = false;
 	if (mt->job && (!job_is_current(mt->job) || job_must_yield(mt->job, manager_store(m))))
 		job_drop(mt->job);
-	if (!mt->job && !image_saver_step(mt->saver) && store_repository(manager_store(m)))
+	if (!mt->job && !image_saver_step(mt->saver) &&
+	    store_repository_is_writable(manager_store(m)))
 		maintenance_choose(mt, manager_store(m), manager_now_ns(m));
 	else if (mt->job && !mt->job->restic && !mt->job->evaluating && !mt->job->call)
 		job_advance(mt->job);

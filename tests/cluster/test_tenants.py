@@ -5,6 +5,7 @@ A probe returns whether the first tenant reaches something of the second. Each p
 both sides, where it must succeed, so that a broken probe cannot pass as isolation.
 """
 
+import copy
 import functools
 import itertools
 import json
@@ -210,6 +211,34 @@ def restores_snapshot(a, b):
     return a.may("POST", f"/services/{a.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(a)
 
 
+def restores_from(a, b, snapshot=False):
+    snapshot_of(a)
+    query = f"from={b.stack}_kept&snapshot={snapshot_of(b)}" if snapshot else f"from={b.stack}_kept.1"
+    return bool(snapshot_of(b)) and a.may("POST", f"/services/{a.stack}_kept/restore?slot=1&dry-run=1&{query}")
+
+
+@functools.cache
+def heir_of(a):
+    """Returns the snapshot of a removed stack, and the tenant with a later token for that stack too."""
+    stack = f"{a.stack}-former"
+    shoal(a.swarm, "m1", "service", "create", "--quiet", "--no-resolve-image", f"--name={stack}_db",
+          f"--label={LABEL}={stack}", "--label=shoal.placement.sticky=true", "--stop-grace-period=0s",
+          f"--mount=source={stack}_data,target=/m", IMAGE)
+    snapshot_of(a)
+    shoal(a.swarm, "m1", "backup", "run", f"{stack}_db")
+    snapshot = a.swarm.get("m1", f"/slots?service={stack}_db")[0]["Backup"]["Snapshot"]
+    shoal(a.swarm, "m1", "service", "rm", f"{stack}_db")
+    heir = copy.copy(a)
+    heir.client = Client(a.swarm, token(a.swarm, stack, "deploy", Stacks=[a.scope, stack]))
+    return snapshot, heir
+
+
+def restores_from_former(a):
+    snapshot, heir = heir_of(a)
+    query = f"from={a.stack}-former_db&snapshot={snapshot}"
+    return heir.may("POST", f"/services/{a.stack}_kept/restore?slot=1&dry-run=1&{query}")
+
+
 def plans_kept_restore(a, service, volume):
     """Returns whether `a` may give the first tenant's slot a kept volume of the second."""
     snapshot_of(service)
@@ -332,6 +361,8 @@ BLOCKED = {
     "files: list a volume": lambda a, b: a.finds("/nodes/w1/volumes", f"{b.stack}_data"),
     "backups: list a snapshot": lambda a, b: a.finds("/backup/snapshots", snapshot_of(b)),
     "backups: restore a snapshot": restores_snapshot,
+    "backups: restore from a service": restores_from,
+    "backups: restore from a service's snapshot": lambda a, b: restores_from(a, b, snapshot=True),
     "backups: restore a service": lambda a, b: a.may(
         "POST", f"/services/{b.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(b),
     "backups: restore a kept volume": lambda a, b: plans_kept_restore(a, a, b),
@@ -384,6 +415,9 @@ REFUSED = {
     "read the backup repository": lambda a: a.may("GET", "/backup"),
     "replace the backup repository": lambda a: a.may("PUT", "/backup", {}),
     "list the backups of the swarm": lambda a: bool(snapshot_of(a)) and a.finds("/backup/snapshots", "SwarmState"),
+    "list the snapshots of a stack's former owner": lambda a: heir_of(a)[1].finds("/backup/snapshots", heir_of(a)[0]),
+    "restore from a stack's former owner": restores_from_former,
+    "rehearse a rebuild": lambda a: a.may("POST", "/backup/rehearse", {}),
     "build from a branch": lambda a: follows(a, a.stack, Build=True),
     "change the default for shoal.publish.on": lambda a: a.may(
         "POST", f"/swarm/update?version={a.swarm.get('m1', '/swarm')['Version']['Index']}",

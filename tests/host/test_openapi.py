@@ -99,6 +99,7 @@ def call_backup_routes(call, swarm, directory):
     assert {snapshot.get("Service") for snapshot in call("BackupSnapshotList", 200)} == {None, "kept"}
     call("BackupCheck", 204, query="readData=1")
     assert any(slot.get("Snapshot") for slot in call("BackupRebuild", 200, query="dryRun=1", body=access)["Slots"])
+    assert call("BackupRehearse", 200, query="dryRun=1", body=access)["Rehearsal"]
     assert call("ServiceRestore", 200, target="kept", query="slot=1&dry-run=1")["Warnings"]
     call("ServiceRestore", 400, target="kept", query="slot=1&kept=")
     call("ServiceRestore", 200, target="kept", query="slot=1")

@@ -433,7 +433,9 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 	for (const char *const *arg = c->args; *arg; arg++)
 		strs_add(&r->args, *arg);
 	*LIST_ADD(&r->args) = NULL;
-	if (restic_access_init(&r->access, &r->repository, &r->err) < 0)
+	if (r->repository.rehearsal && !c->read_only)
+		(void)err_set(&r->err, -EROFS, REPOSITORY_REHEARSAL);
+	if (r->err.code || restic_access_init(&r->access, &r->repository, &r->err) < 0)
 		r->job.run = NULL;
 	r->refreshes = cache_suspect && r->alone && str_is_set(r->repository.id);
 	cache_suspect &= !r->refreshes;
