@@ -53,6 +53,9 @@ struct restic_command {
 	 *   -EBUSY         it has stayed locked
 	 *   -ENODATA       a backup has saved an incomplete snapshot (restic's status 3)
 	 *   -EROFS         the swarm is a rehearsal, and the command is not `read_only`
+	 *   -EUCLEAN       restic has done only a part: `snapshots`, `stats`, `forget` or `prune`
+	 *                  could not list or read a snapshot, or remove a file. `e` names a
+	 *                  snapshot, possibly of any stack. `output` is what it has read, or empty
 	 *   -EINVAL        see engine_restic_check()
 	 *   -ETIMEDOUT, -ECANCELED, -EMSGSIZE (of the output), -ENOPKG, or -EIO for the rest
 	 */

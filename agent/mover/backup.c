@@ -37,10 +37,11 @@ struct backup {
 	char *repository_id;
 	struct strs stamp; /* the arguments with the snapshot's date and number */
 	struct buf listed;
-	bool omitted; /* the listing lacks a snapshot */
+	int listing_status;
 	char history[2 * HISTORY_BYTES + 1];
-	char *parent; /* NULL: restic reads every file */
-	char *saved;  /* the new snapshot's ID, which is abbreviated at first */
+	char *parent;       /* NULL: restic reads every file */
+	bool parent_failed; /* restic has complained about it */
+	char *saved;        /* the new snapshot's ID, which is abbreviated at first */
 };
 
 static void backup_end(struct backup *b)
@@ -104,8 +105,8 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 	bool complete = status == 0 && b->w.err.code != -ENODATA;
 
 	b->w.restic = NULL;
-	if (status == -EIO && !b->w.err.code && b->parent && strstr(e->msg, b->parent)) {
-		str_set(&b->parent, NULL); /* it has been forgotten */
+	if (status == -EIO && !b->w.err.code && b->parent && b->parent_failed) {
+		str_set(&b->parent, NULL); /* it has been forgotten since the listing */
 		backup_save(b);
 	} else if (complete && b->saved) {
 		b->w.err = ERR_INIT; /* it was too late to stop it */
@@ -151,6 +152,8 @@ static void backup_on_error_line(void *arg, const char *line)
 	const char *item = json_string_value(json_object_get(message, "item"));
 	struct err e = ERR_INIT;
 
+	if (b->parent && memmem(line, strlen(line), b->parent, SHORT_ID_LEN))
+		b->parent_failed = true;
 	/* It does not count these as errors. */
 	if (strstr(line, "can not obtain extended attribute") || strstr(line, "exist, skipping"))
 		item = line;
@@ -159,6 +162,7 @@ static void backup_on_error_line(void *arg, const char *line)
 	(void)err_set(&e, -ENODATA, "restic cannot read %.200s in the snapshot; check the disk",
 		      item);
 	b->w.err = b->w.err.code == -ENODATA ? b->w.err : e;
+	restic_cache_distrust(); /* it also reports a damaged tree of the parent in this way */
 	engine_restic_cancel(b->w.restic);
 }
 
@@ -203,13 +207,19 @@ static void backup_save(struct backup *b)
 
 /* ---- Before restic ---- */
 
-static void backup_number(struct backup *b)
+/* Finds the number, and gives up a parent that the repository has lost or cannot read. */
+static void backup_listing_read(struct backup *b)
 {
 	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	bool has_parent = b->listing_status == -EMSGSIZE;
 
-	if (!b->omitted &&
-	    restic_snapshots_parse(buf_text(&b->listed), b->listed.len, &list, NULL) == 0)
+	if (restic_snapshots_parse(buf_text(&b->listed), b->listed.len, &list, NULL) == 0 &&
+	    b->listing_status == 0)
 		*LIST_ADD(&b->stamp) = restic_sequence_argument(&list, clock_wall_ns());
+	LIST_EACH (s, &list)
+		has_parent |= str_same(s->id, b->parent);
+	if (!has_parent)
+		str_set(&b->parent, NULL);
 	buf_done(&b->listed);
 }
 
@@ -234,7 +244,7 @@ static void backup_describe(struct job *j)
 	hex_encode(hash, HISTORY_BYTES, b->history);
 	if (file_read_at(AT_FDCWD, path, &parent) == 0 && restic_id_is_valid(parent.p))
 		b->parent = buf_take(&parent);
-	backup_number(b);
+	backup_listing_read(b);
 }
 
 static void backup_on_described(struct job *j)
@@ -247,18 +257,14 @@ static void backup_on_described(struct job *j)
 		backup_save(b);
 }
 
-static void backup_on_listing_error(void *arg, const char *line)
-{
-	((struct backup *)arg)->omitted |= restic_line_reports_omission(line);
-}
-
 static void backup_on_listed(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct backup *b = arg;
 
 	b->w.restic = NULL;
-	b->omitted |= status == -EMSGSIZE;
-	if (repository_work_fails(&b->w, b->omitted ? 0 : status, e)) {
+	b->listing_status = status;
+	if (repository_work_fails(&b->w, status == -EUCLEAN || status == -EMSGSIZE ? 0 : status,
+				  e)) {
 		backup_end(b);
 		return;
 	}
@@ -285,7 +291,6 @@ static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t
 							    .read_only = true,
 							    .background = true,
 							    .output_max = LIMIT_REPOSITORY_LIST,
-							    .error_line = backup_on_listing_error,
 							    .done = backup_on_listed});
 }
 

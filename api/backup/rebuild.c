@@ -127,7 +127,7 @@ static void state_fetch(struct backup_request *b)
 static void rebuild_opened(struct backup_request *b)
 {
 	b->access.repository.rehearsal = request_rehearses(b->r);
-	backup_list(b, state_fetch);
+	backup_list_readable(b, state_fetch);
 }
 
 /* ---- Continuing ---- */
@@ -153,7 +153,10 @@ static void remaining_reply(struct backup_request *b)
 
 static void remaining_list(struct backup_request *b)
 {
-	backup_list(b, remaining_reply);
+	if (http_req_arg(b->r->http, "snapshot"))
+		backup_list_readable(b, remaining_reply);
+	else
+		backup_list(b, remaining_reply);
 }
 
 static void remaining_ready(struct api_req *r, struct manager *m)

@@ -73,6 +73,19 @@ static void step_end(void *arg)
 		b->next(b);
 }
 
+/* Only admins get restic's errors, which name the repository and other stacks' snapshots. */
+static void failure_explain(const struct backup_request *b, const struct err *e, struct err *ret)
+{
+	if (b->r->role == ACCESS_ADMIN)
+		(void)err_set(ret, e->code == -EKEYREJECTED ? -EINVAL : e->code, "%s", err_text(e));
+	else
+		(void)err_set(
+			ret, -EIO,
+			"cannot read %sthe backup repository; `shoal backup ls` shows an admin "
+			"the reason",
+			e->code == -EUCLEAN ? "all snapshots of " : "");
+}
+
 static void command_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct backup_request *b = arg;
@@ -82,13 +95,12 @@ static void command_done(void *arg, int status, struct buf *output, const struct
 	buf_done(&b->output);
 	b->output = *output;
 	*output = BUF_INIT(0);
-	if (status < 0 && status != b->expected && b->r->role == ACCESS_ADMIN)
-		(void)err_set(&b->r->err, status == -EKEYREJECTED ? -EINVAL : status, "%s",
-			      err_text(e));
-	else if (status < 0 && status != b->expected) /* restic names the repository */
-		(void)err_set(&b->r->err, -EIO,
-			      "cannot read the backup repository; `shoal backup ls` shows an admin "
-			      "the reason");
+	if (status < 0 && status != b->expected)
+		failure_explain(b, e, &b->r->err);
+	else if (status == -EUCLEAN)
+		failure_explain(b, e, &b->unreadable);
+	if (b->unreadable.code)
+		str_set(&b->report.unreadable, err_text(&b->unreadable));
 	step_end(b);
 }
 
@@ -149,7 +161,7 @@ static void list_restrict(struct backup_request *b)
 static void list_parse(struct backup_request *b)
 {
 	(void)restic_snapshots_parse(buf_text(&b->output), b->output.len, &b->snapshots,
-				     &b->r->err);
+				     b->unreadable.code ? NULL : &b->r->err);
 }
 
 static void list_received(struct backup_request *b)
@@ -157,7 +169,7 @@ static void list_received(struct backup_request *b)
 	backup_work(b, list_parse, list_restrict);
 }
 
-void backup_list(struct backup_request *b, backup_step *then)
+static void list_start(struct backup_request *b, int expected, backup_step *then)
 {
 	static const char *const args[] = {"snapshots", "--json", "--tag=" RESTIC_TAG_SHOAL, NULL};
 
@@ -167,7 +179,36 @@ void backup_list(struct backup_request *b, backup_step *then)
 						.password = b->password,
 						.read_only = true,
 						.output_max = LIMIT_REPOSITORY_LIST},
-		       0, list_received);
+		       expected, list_received);
+}
+
+void backup_list(struct backup_request *b, backup_step *then)
+{
+	list_start(b, 0, then);
+}
+
+void backup_list_readable(struct backup_request *b, backup_step *then)
+{
+	list_start(b, -EUCLEAN, then);
+}
+
+/* Refuses to choose after an incomplete listing. `newest` may be NULL. */
+static void unreadable_refuse(struct backup_request *b, const struct restic_snapshot *newest)
+{
+	char time[TIME_TEXT_MAX];
+
+	b->r->err = b->unreadable;
+	if (!newest) {
+		(void)err_wrap(&b->r->err, "the snapshot is not among those that can be read");
+		return;
+	}
+	time_format(newest->time - newest->time % NS_PER_SEC, time);
+	b->r->err.code = -EEXIST;
+	(void)err_wrap(
+		&b->r->err,
+		"the newest snapshot may be unreadable, so choose one with --snapshot, such as "
+		"%.8s (%s)",
+		newest->id, time);
 }
 
 static const struct restic_snapshot *snapshot_find(struct backup_request *b, const char *prefix,
@@ -181,6 +222,10 @@ static const struct restic_snapshot *snapshot_find(struct backup_request *b, con
 			ret = s;
 	if (n == 1)
 		return ret;
+	if (!n && b->unreadable.code) {
+		unreadable_refuse(b, NULL);
+		return NULL;
+	}
 	(void)err_set(&b->r->err, n ? -EINVAL : -ENOENT, "%s of %s has the ID \"%.64s\"",
 		      n ? "more than one snapshot" : "no snapshot",
 		      is_state ? "a swarm's state" : "volumes", prefix);
@@ -226,7 +271,9 @@ const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, c
 			choice_add(&choices, s);
 		strmap_set(&seen, key, "");
 	}
-	if (!ret)
+	if (b->unreadable.code)
+		unreadable_refuse(b, ret);
+	else if (!ret)
 		(void)err_set(&b->r->err, -ENOENT, "the repository has no snapshot of %s",
 			      swarm ? "this slot; see `shoal backup ls`" : "a swarm's state");
 	else if (seen.n > 1)

@@ -19,7 +19,8 @@ struct backup_request {
 	struct swarm_repository access;
 	struct bytes password; /* the user's, if the body has one */
 	struct restic_snapshots snapshots;
-	struct store *state; /* of a rebuild */
+	struct err unreadable; /* why those may not be all, as far as the caller may know */
+	struct store *state;   /* of a rebuild */
 	struct rebuild_report report;
 	size_t images_done; /* of the report's */
 	struct restic_image_run *image_run;
@@ -39,8 +40,10 @@ void backup_command(struct backup_request *b, struct restic_command *c, int expe
 		    backup_step *next);
 /* Calls `run` on the thread pool. It fails by setting b->r->err. */
 void backup_work(struct backup_request *b, backup_step *run, backup_step *next);
-/* Fills `snapshots` with those that the caller may see. */
+/* Fills `snapshots` with those that the caller may see. It fails unless restic has read all. */
 void backup_list(struct backup_request *b, backup_step *then);
+/* Like backup_list(), but then sets `unreadable` instead, which backup_snapshot_choose() heeds. */
+void backup_list_readable(struct backup_request *b, backup_step *then);
 
 typedef bool snapshot_test(const struct restic_snapshot *s, const void *arg);
 /* Removes the snapshots that fail the test. */
@@ -48,7 +51,7 @@ void backup_snapshots_filter(struct backup_request *b, snapshot_test *test, cons
 /*
  * Returns the snapshot that ?snapshot= names, or else the newest one that passes the test. It is
  * one of volumes for the swarm with the ID `swarm`, or for NULL one of a state. Returns NULL and
- * sets b->r->err if there is none, or if the user has to choose.
+ * sets b->r->err if there is none, or if the user has to choose, as after an incomplete listing.
  */
 const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, const char *swarm,
 						     snapshot_test *test, const void *arg);

@@ -94,6 +94,9 @@ static bool snapshot_is_of_service(const struct restic_snapshot *s, const void *
 static void snapshots_reply(struct backup_request *b)
 {
 	backup_snapshots_filter(b, snapshot_is_of_service, http_req_arg(b->r->http, "service"));
+	if (b->unreadable.code)
+		http_reply_header(b->r->http, SNAPSHOTS_INCOMPLETE_HEADER,
+				  err_text(&b->unreadable));
 	api_reply_table(b->r, 200, &snapshot_list_table, &(struct snapshot_list){b->snapshots});
 }
 
@@ -101,7 +104,9 @@ static void snapshots_ready(struct api_req *r, struct manager *m)
 {
 	struct backup_request *b = backup_request_new(r, m);
 
-	if (b)
+	if (b && query_bool(r->query, "partial", false))
+		backup_list_readable(b, snapshots_reply);
+	else if (b)
 		backup_list(b, snapshots_reply);
 }
 
@@ -209,7 +214,7 @@ static void slot_restore_ready(struct api_req *r, struct manager *m)
 	else if (kept.kept)
 		api_slot_request(r, m, kept);
 	else if ((b = backup_request_new(r, m)))
-		backup_list(b, restore_send);
+		backup_list_readable(b, restore_send);
 }
 
 static const struct api_route routes[] = {

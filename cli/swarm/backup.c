@@ -165,20 +165,38 @@ static void snapshot_row_fill(json_t *row, const struct restic_snapshot *s, bool
 	cell_take(row, "SwarmID", id_short(s->swarm, whole));
 }
 
+/* Lists the snapshots. If the daemon could not read all, it succeeds but also sets `e`. */
+static int snapshots_get(struct cli *c, const char *service, struct snapshot_list *ret,
+			 struct err *e)
+{
+	CLEANUP(http_answer_done) struct http_answer answer = {0};
+	auto_buf path = CALL_PATH;
+	auto_free char *why = NULL;
+
+	path_add(&path, "/backup/snapshots");
+	path_query(&path, "partial", "1");
+	if (service)
+		path_query(&path, "service", service);
+	if (call_send(c, "GET", buf_text(&path), NULL, &answer, e) < 0)
+		return e->code;
+	if (json_read(&snapshot_list_table, buf_text(&answer.body), answer.body.len, ret, e) < 0)
+		return err_wrap(e, "cannot parse the daemon's list of snapshots");
+	why = http_answer_header(&answer, SNAPSHOTS_INCOMPLETE_HEADER);
+	if (why)
+		(void)err_set(e, -EIO, "the list is incomplete: %s", why);
+	return ret->all.n ? 0 : e->code;
+}
+
 int cli_backup_ls(struct cli *c, const struct flags *f)
 {
 	struct snapshot_list list = {0};
-	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
 	const char *dot = f->n_args ? strchr(f->args[0], '.') : NULL;
 	auto_free char *service = f->n_args ? xstrndup(f->args[0], strcspn(f->args[0], ".")) : NULL;
 	struct listing l;
 	int status;
 
-	path_add(&path, "/backup/snapshots");
-	if (service)
-		path_query(&path, "service", service);
-	if (call_get(c, buf_text(&path), &snapshot_list_table, &list, &e) < 0)
+	if (snapshots_get(c, service, &list, &e) < 0)
 		return cli_fail(c, &e);
 	listing_init(&l, snapshot_columns, ARRAY_LEN(snapshot_columns), "ID");
 	LIST_EACH (s, &list.all)
@@ -189,7 +207,8 @@ int cli_backup_ls(struct cli *c, const struct flags *f)
 		(void)fprintf(c->err, "The repository has no snapshots of %s.\n", service);
 	listing_done(&l);
 	table_done(&snapshot_list_table, &list);
-	return status;
+	(void)fflush(c->out);
+	return e.code ? cli_fail(c, &e) : status;
 }
 
 /* Only admins may see the backups of the swarm's state. */

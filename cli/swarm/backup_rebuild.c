@@ -37,7 +37,7 @@ static void choices_print(struct cli *c, const struct rebuild_slot *s, const cha
 	}
 }
 
-static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
+static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s, bool complete)
 {
 	auto_free char *name = slot_data_id(s->service, s->slot);
 	char time[TEXT_SHORT];
@@ -52,6 +52,10 @@ static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
 			"%s has no backup from this state's time, and waits. To start it with "
 			"later data, run: shoal backup restore %s\n",
 			name, name);
+		return;
+	}
+	if (!s->snapshot && !complete) {
+		(void)fprintf(c->out, "%s has no backup that can be read, and waits.\n", name);
 		return;
 	}
 	if (!s->snapshot) {
@@ -83,8 +87,14 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 		(void)fputs("The swarm's state has been restored already.\n", c->out);
 	}
 	(void)fputc('\n', c->out);
+	if (r->unreadable) {
+		auto_free char *why = text_plain(r->unreadable, "");
+
+		(void)fprintf(c->err,
+			      "WARNING! A slot may have a newer snapshot than it gets: %s\n", why);
+	}
 	LIST_EACH (s, &r->slots)
-		rebuild_slot_print(c, s);
+		rebuild_slot_print(c, s, !r->unreadable);
 	if (flag_true(f, "take-over"))
 		(void)fputs("If a slot is still on a lost node, remove that node with `shoal node "
 			    "rm --force`, and repeat this command to restore the slot.\n",

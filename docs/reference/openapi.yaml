@@ -913,9 +913,15 @@ paths:
         runs restic for four requests of admins and four of other callers at once; further ones get 429.
       parameters:
         - {name: service, in: query, schema: {type: string}, description: Only those of the service with this name.}
+        - name: partial
+          in: query
+          description: List the readable snapshots even if others are not. Otherwise that is an error.
+          schema: {type: boolean, default: false}
       responses:
         "200":
           description: The snapshots, in the order in which they were taken.
+          headers:
+            X-Shoal-Incomplete: {description: "With `partial`, why snapshots may be missing.", schema: {type: string}}
           content:
             application/json:
               schema: {type: array, items: {$ref: "#/components/schemas/BackupSnapshot"}}
@@ -949,7 +955,8 @@ paths:
       parameters:
         - name: snapshot
           in: query
-          description: The ID or ID prefix of the state's snapshot. It is required if several swarms use the repository.
+          description: The ID or ID prefix of the state's snapshot. It is required if several swarms use the repository, or
+            if a snapshot is unreadable.
           schema: {type: string}
         - {name: listenAddr, in: query, schema: {type: string}, description: As for `POST /swarm/restore`.}
         - {name: advertiseAddr, in: query, schema: {type: string}, description: As for `POST /swarm/restore`.}
@@ -3255,6 +3262,7 @@ components:
               Error: {type: string, description: Why it could not be loaded.}
         AutoLock: {type: boolean}
         Rehearsal: {type: boolean}
+        Unreadable: {type: string, description: Why a slot may have a newer snapshot than it gets.}
     SlotRequestResult:
       type: object
       required: [ID]

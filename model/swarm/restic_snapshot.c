@@ -228,13 +228,6 @@ char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_
 
 /* ---- The list ---- */
 
-/* restic only warns about these, and exits with 0. */
-bool restic_line_reports_omission(const char *line)
-{
-	return strstr(line, "could not load snapshot") || strstr(line, "Ignoring") ||
-	       strstr(line, "failed to load snapshot");
-}
-
 int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots *ret,
 			   struct err *e)
 {

@@ -90,7 +90,5 @@ char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_
 /* Returns the tag with which a state names an image's ID, without its prefix. The caller frees it.
  */
 char *restic_needs_value(const char *image);
-/* Returns whether a line of restic's stderr reports that its listing lacks a snapshot. */
-bool restic_line_reports_omission(const char *line);
 /* Returns whether `id` is the full ID of a snapshot or repository. It accepts NULL. */
 bool restic_id_is_valid(const char *id);

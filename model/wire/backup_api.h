@@ -25,6 +25,9 @@ extern const struct table repository_view_table;
 
 extern const struct table restic_snapshot_table;
 
+/* With ?partial=1, this header says why the list may lack snapshots. */
+#define SNAPSHOTS_INCOMPLETE_HEADER "X-Shoal-Incomplete"
+
 struct snapshot_list {
 	struct restic_snapshots all;
 };
@@ -60,5 +63,6 @@ struct rebuild_report {
 	LIST_OF(struct rebuild_image) needed;
 	bool auto_lock;
 	bool rehearsal;
+	char *unreadable; /* why a slot may have a newer snapshot, or NULL */
 };
 extern const struct table rebuild_report_table;

@@ -141,6 +141,8 @@ static void job_plan_forget(struct maintenance_job *j)
 	struct strs *args = NULL;
 
 	if (j->listing_error.code) {
+		(void)err_wrap(&j->listing_error,
+			       "restic cannot read all snapshots, so none is removed");
 		job_record(j, err_text(&j->listing_error));
 		return;
 	}
@@ -251,16 +253,6 @@ static void job_evaluated(void *arg)
 		job_plan_forget(j);
 }
 
-static void job_on_listing_error(void *arg, const char *line)
-{
-	struct maintenance_job *j = arg;
-
-	if (restic_line_reports_omission(line))
-		(void)err_set(&j->listing_error, -EIO,
-			      "restic cannot read all snapshots, so none is removed; `restic "
-			      "snapshots` names the damaged ones");
-}
-
 static void job_listed(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct maintenance_job *j = arg;
@@ -270,7 +262,7 @@ static void job_listed(void *arg, int status, struct buf *output, const struct e
 	j->listing = false;
 	if (!job_resumes(j))
 		return;
-	if (status == -EMSGSIZE)
+	if (status == -EMSGSIZE || status == -EUCLEAN)
 		j->listing_error = *e;
 	if (status < 0 && !j->listing_error.code) {
 		job_record(j, err_text(e));
@@ -314,7 +306,6 @@ static void job_advance(struct maintenance_job *j)
 		.lock_wait_ms = j->run == &j->result.prune ? LIMIT_MAINTENANCE_LOCK_MS : 0,
 		.read_only = j->listing,
 		.output_max = j->listing ? LIMIT_REPOSITORY_LIST : 0,
-		.error_line = j->listing ? job_on_listing_error : NULL,
 		.done = j->listing ? job_listed : job_command_done,
 		.arg = j};
 	auto_buf piece = BUF_INIT(LIMIT_SNAPSHOT);

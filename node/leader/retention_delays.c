@@ -32,7 +32,6 @@ struct retention_delays {
 	char *service, *repository; /* their IDs */
 	uint64_t spec_version;
 	struct restic *restic;
-	bool incomplete; /* restic has skipped a snapshot, or could not list them */
 	struct manager_call *found;
 	uint64_t retry_ms; /* after a failure, no search starts before this monotonic time */
 };
@@ -74,13 +73,6 @@ static void search_recorded(void *arg, int status, const struct control_answer *
 		poll_arm(r, 0);
 }
 
-static void search_on_error_line(void *arg, const char *line)
-{
-	struct retention_delays *r = arg;
-
-	r->incomplete |= restic_line_reports_omission(line);
-}
-
 static void search_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct retention_delays *r = arg;
@@ -100,14 +92,17 @@ static void search_done(void *arg, int status, struct buf *output, const struct 
 		poll_arm(r, 0);
 		return;
 	}
-	if (status < 0 || restic_snapshots_parse(buf_text(output), output->len, &list, &why) < 0) {
-		search_fail(r, &why);
-		return;
+	if (status == 0 || status == -EUCLEAN) {
+		int rc = restic_snapshots_parse(buf_text(output), output->len, &list,
+						status == 0 ? &why : NULL);
+
+		/* An incomplete listing can prove that there are snapshots, but not the opposite.
+		 */
+		status = list.n ? 0 : status < 0 ? status : rc;
 	}
 	request.force = list.n > 0;
 	restic_snapshots_done(&list);
-	if (!request.force && r->incomplete) {
-		(void)err_set(&why, -EIO, "restic could not read all snapshots");
+	if (status < 0) {
 		search_fail(r, &why);
 		return;
 	}
@@ -124,13 +119,11 @@ static void search_start(struct retention_delays *r, const struct service *svc)
 					       .args = args,
 					       .read_only = true,
 					       .output_max = LIMIT_REPOSITORY_LIST,
-					       .error_line = search_on_error_line,
 					       .done = search_done,
 					       .arg = r};
 
 	str_set(&r->service, svc->o.id);
 	str_set(&r->repository, command.repository->id);
-	r->incomplete = false;
 	r->spec_version = svc->spec_version;
 	r->restic = engine_restic_run(r->engine, &command);
 }

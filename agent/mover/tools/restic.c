@@ -8,6 +8,7 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_access.h"
 #include "agent/mover/tools/restic_cache.h"
+#include "agent/mover/tools/restic_report.h"
 #include "agent/tool/tool.h"
 #include "agent/volume/mount_call.h"
 #include "base/clock.h"
@@ -18,9 +19,7 @@
 #include "base/spawn.h"
 #include "base/str.h"
 #include "base/timers.h"
-#include "model/swarm/restic_snapshot.h"
 
-#define STATUS_INCOMPLETE 3
 #define SSH_CONFIG                                                             \
 	"IdentityFile /secrets/ssh-key\nIdentitiesOnly yes\nBatchMode yes\n"   \
 	"UserKnownHostsFile /secrets/known-hosts\nStrictHostKeyChecking yes\n" \
@@ -49,18 +48,16 @@ struct restic {
 
 	struct job job; /* prepares the cache */
 	bool alone;     /* no other run used the cache when this one began */
-	bool refreshes; /* it first removes the cached snapshots */
 	bool preparing;
 	struct tool *tool; /* NULL between steps */
 	enum restic_step step;
-	int cause;      /* what the step's stderr has revealed, or 0 */
 	struct err err; /* once it is set, no further step starts */
 
-	bool lock_vanished;   /* the step is retrying a lock that was removed after its listing */
-	bool ssh_failed;      /* the step could not start its SFTP session */
-	bool ssh_warned;      /* ssh has begun its long warning about a changed host key */
-	bool ssh_reported;    /* the step has relayed a whole message of ssh */
-	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
+	struct restic_report report;          /* of the step */
+	char last_message[LIMIT_TOOL_ERRORS]; /* of the step; retries repeat it */
+	bool abandoned;                       /* the step was killed in order to repeat it */
+	unsigned repeats;                     /* of the command, after a failure that may pass */
+	unsigned ssh_repeats;                 /* of steps whose ssh has failed without a message */
 
 	uv_timer_t timer; /* for the next step, or else for the deadline */
 	uint64_t deadline_ms, lock_deadline_ms, delay_ms;
@@ -70,10 +67,9 @@ struct restic {
 };
 
 static struct restic *runs; /* all that have not ended */
-/* A run could not read a snapshot. restic 0.14 would keep its damaged copy after a repair. */
-static bool cache_suspect;
 
 static void restic_step_start(struct restic *r);
+static void restic_prepare_start(struct restic *r);
 
 /* ---- The end ---- */
 
@@ -121,8 +117,13 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 		{-EMSGSIZE, "the output is too long"},
 		{-ECANCELED, "it was cancelled"},
 	};
+	auto_buf partial = BUF_INIT(ERR_MSG_MAX);
 	const char *why = "it has failed";
 
+	if (code == -EUCLEAN) {
+		restic_report_describe(&r->report, &partial);
+		why = buf_text(&partial);
+	}
 	for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
 		if (reasons[i].code == code)
 			why = reasons[i].why;
@@ -198,34 +199,63 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 
 /* ---- Steps ---- */
 
+/* Returns whether the command is worth repeating, once the cache has been verified. */
+static bool restic_may_recover(const struct restic *r)
+{
+	if (r->step != STEP_COMMAND || r->output >= 0)
+		return false;
+	/* A listing takes no lock, so a retention can remove what it is about to read. */
+	if (r->report.snapshot_vanished)
+		return r->repeats < LIMIT_RESTIC_LIST_REPEATS;
+	return r->report.corrupt && !r->repeats && str_is_set(r->repository.id) &&
+	       !str_same(r->args.v[0], "check");
+}
+
+/* Acts on one line of a message, and leaves in it what belongs in the error. */
+static void restic_on_message(struct restic *r, char *line)
+{
+	const struct restic_report *report = &r->report;
+	bool stopped = r->err.code; /* it then only reports the signal */
+
+	restic_report_add(&r->report, line);
+	restic_access_hide(&r->access, line);
+	if (stopped || strncmp(line, r->last_message, sizeof r->last_message - 1) == 0)
+		*line = '\0';
+	if (*line)
+		(void)snprintf(r->last_message, sizeof r->last_message, "%s", line);
+	if (*report->holder && strcmp(report->holder, r->holder) != 0) {
+		memcpy(r->holder, report->holder, sizeof r->holder);
+		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
+	}
+	if (*report->uncached && !str_has_prefix(str_or_empty(r->repository.id), report->uncached))
+		restic_stop(r, -ESTALE);
+	/* restic 0.18 would retry for 15 minutes, even if the bucket does not exist. */
+	if (report->open_failures >= (report->cause ? 1 : LIMIT_RESTIC_OPEN_ATTEMPTS))
+		restic_stop(r, report->cause ? report->cause : -EIO);
+	/* restic 0.14 would retry the missing file for about a minute. */
+	if (report->snapshot_vanished && report->snapshot_retried && restic_may_recover(r)) {
+		r->abandoned = true;
+		tool_kill(r->tool);
+	}
+}
+
 static void restic_on_error_line(void *arg, char *line)
 {
 	struct restic *r = arg;
-	char holder[RESTIC_HOST_BYTES] = "";
-	int cause = restic_message_parse(line, holder);
-	const char *at;
+	char *text = restic_line_text(line);
+	size_t size = strlen(line) + 1, text_len = strlen(text), n = 0;
 
-	r->cause = cause ? cause : r->cause;
-	cache_suspect |= restic_line_reports_omission(line);
-	r->lock_vanished = str_has_prefix(line, "Load(<lock/") && strstr(line, "not exist");
-	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
-	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
-	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&
-			   (!r->ssh_warned || strstr(line, "verification failed"));
-	if (*holder && strcmp(holder, r->holder) != 0) {
-		memcpy(r->holder, holder, sizeof holder);
-		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
-	}
-	if ((at = strstr(line, "unable to open cache: mkdir /cache/")) &&
-	    !strstr(at, str_or_empty(r->repository.id)))
-		restic_stop(r, -ESTALE);
 	if (r->command.error_line)
 		r->command.error_line(r->command.arg, line);
-	/* Drop Go's stack traces, and advice that does not apply. */
-	if (*line == '\t' || !strchr(line, ' ') || str_has_prefix(line, "Is there a repository") ||
-	    str_has_prefix(line, "the `unlock` command"))
-		*line = '\0';
-	restic_access_hide(&r->access, line);
+	*line = '\0';
+	for (char *rest = text; rest;) {
+		char *part = strsep(&rest, "\n");
+
+		restic_on_message(r, part);
+		if (*part && n < size)
+			n += (size_t)snprintf(line + n, size - n, "%s%s", n ? "; " : "", part);
+	}
+	mem_burn(text, text_len);
 }
 
 static void restic_on_output_line(void *arg, char *line)
@@ -235,35 +265,56 @@ static void restic_on_output_line(void *arg, char *line)
 	r->command.line(r->command.arg, line);
 }
 
-static void restic_on_exit(void *arg, int status, const char *errors)
+/* Ends a run that restic_stop() has stopped. Its last messages may say what it was waiting for. */
+static void restic_end_stopped(struct restic *r, const char *errors)
+{
+	int code = r->err.code;
+
+	if (code == -ETIMEDOUT || code == -EIO || code == -ENOENT) {
+		r->err = ERR_INIT;
+		restic_fail(r, code, errors);
+	}
+	restic_end(r);
+}
+
+static void restic_on_exit(void *arg, int exit_status, const char *errors)
 {
 	struct restic *r = arg;
+	const struct restic_report *report = &r->report;
+	int status = restic_report_status(report, exit_status);
 
 	r->tool = NULL;
 	(void)uv_timer_stop(&r->timer);
+	if (report->corrupt || status == -EIO)
+		restic_cache_distrust();
 	if (status == 0 && r->step == STEP_COMMAND) {
 		if (r->err.code != -ESTALE)
 			r->err = ERR_INIT;
 		restic_end(r);
-	} else if (status == 0 || r->err.code) {
+	} else if (r->err.code) {
+		restic_end_stopped(r, errors);
+	} else if (status == 0) {
 		r->step = STEP_COMMAND;
 		restic_step_start(r);
-	} else if (status > 0 && r->cause == -EBUSY) {
+	} else if (status == -EBUSY) {
 		restic_lock_wait(r, errors);
-	} else if (status == -ETIMEDOUT && r->lock_vanished) {
+	} else if (status == -ETIMEDOUT && report->lock_vanished) {
 		/* restic 0.14 retries that for about a minute. The kill may have left its own lock.
 		 */
 		memcpy(r->holder, r->host, sizeof r->holder);
 		restic_lock_wait(r, errors);
-	} else if (status > 0 && r->ssh_failed && !r->ssh_reported &&
+	} else if (exit_status > 0 && report->ssh_failed && !report->ssh_reported &&
 		   r->ssh_repeats++ < LIMIT_RESTIC_SSH_REPEATS) {
 		/* restic closes ssh's stderr when ssh exits, sometimes before it has read why. */
 		restic_step_start(r);
+	} else if ((r->abandoned || status == -EUCLEAN || status == -EIO) &&
+		   restic_may_recover(r)) {
+		r->repeats++;
+		restic_prepare_start(r);
 	} else {
-		auto_free char *how = xasprintf("exit status %d", status);
-		int code = status == STATUS_INCOMPLETE ? -ENODATA : r->cause ? r->cause : -EIO;
+		auto_free char *how = xasprintf("exit status %d", exit_status);
 
-		restic_fail(r, status < 0 ? status : code, *errors || status < 0 ? errors : how);
+		restic_fail(r, status, *errors || exit_status <= 0 ? errors : how);
 		restic_end(r);
 	}
 }
@@ -340,8 +391,9 @@ static void restic_step_start(struct restic *r)
 				.arg = r};
 	uint64_t now = clock_mono_ms();
 
-	r->cause = 0;
-	r->lock_vanished = r->ssh_failed = r->ssh_warned = r->ssh_reported = false;
+	r->report = (struct restic_report){.args = &r->args};
+	r->abandoned = false;
+	*r->last_message = '\0';
 	if (r->step == STEP_COMMAND) {
 		buf_reset(&r->collected);
 		(void)lseek(r->input, 0, SEEK_SET);
@@ -364,8 +416,6 @@ static void restic_prepare(struct job *j)
 {
 	const struct restic *r = container_of(j, struct restic, job);
 
-	if (r->refreshes)
-		restic_cache_drop_snapshots(r->engine, r->repository.id);
 	if (r->access.path)
 		j->status = mount_probe(r->access.path, &j->err);
 	if (j->status == 0 && str_is_set(r->repository.id))
@@ -380,6 +430,15 @@ static void restic_on_prepared(struct job *j)
 	if (j->status < 0 && !r->err.code)
 		r->err = j->err;
 	restic_step_start(r);
+}
+
+static void restic_prepare_start(struct restic *r)
+{
+	r->job = (struct job){.run = r->err.code ? NULL : restic_prepare,
+			      .done = restic_on_prepared};
+	r->alone = runs == r && !r->next;
+	r->preparing = true;
+	engine_job_start(r->engine, &r->job, JOB_THREAD);
 }
 
 /* A cloned server can have the same engine ID, but not the same boot ID. */
@@ -416,9 +475,6 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 			     .input = -1,
 			     .output = -1,
 			     .collected = BUF_SECRET(c->output_max),
-			     .job = {.run = restic_prepare, .done = restic_on_prepared},
-			     .alone = !runs,
-			     .preparing = true,
 			     .step = str_same(c->args[0], "check") ? STEP_IDENTIFY : STEP_COMMAND,
 			     .deadline_ms =
 				     c->timeout_ms ? clock_mono_ms() + c->timeout_ms : UINT64_MAX};
@@ -435,15 +491,13 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 	*LIST_ADD(&r->args) = NULL;
 	if (r->repository.rehearsal && !c->read_only)
 		(void)err_set(&r->err, -EROFS, REPOSITORY_REHEARSAL);
-	if (r->err.code || restic_access_init(&r->access, &r->repository, &r->err) < 0)
-		r->job.run = NULL;
-	r->refreshes = cache_suspect && r->alone && str_is_set(r->repository.id);
-	cache_suspect &= !r->refreshes;
+	else
+		(void)restic_access_init(&r->access, &r->repository, &r->err);
 	restic_descriptors_open(r, c);
 	restic_host_choose(r);
 	DL_APPEND(runs, r);
 	engine_hold(engine);
 	(void)uv_timer_init(engine->config.loop, &r->timer);
-	engine_job_start(engine, &r->job, JOB_THREAD);
+	restic_prepare_start(r);
 	return r;
 }

@@ -1,9 +1,7 @@
 /*
- * Checks a repository's URL and environment, and reads restic's messages. See restic_access.h.
+ * Checks a repository's URL and environment, and hides its credentials. See restic_access.h.
  */
 #include "agent/mover/tools/restic_access.h"
-
-#include <stdio.h>
 
 #include "agent/engine/engine_restic.h"
 #include "agent/tool/tool.h"
@@ -104,23 +102,4 @@ void restic_access_hide(const struct restic_access *a, char *line)
 		else
 			tool_hide_password(line, value);
 	}
-}
-
-/* restic has one exit status for all failures, so only its messages tell them apart. */
-int restic_message_parse(const char *line, char ret_holder[RESTIC_HOST_BYTES])
-{
-	const char *lock = strstr(line, "by PID ");
-
-	if (lock)
-		(void)sscanf(lock, "by PID %*s on %63s", ret_holder);
-	if (strstr(line, "repository is already locked"))
-		return -EBUSY;
-	if (strstr(line, "wrong password or no key found"))
-		return -EKEYREJECTED;
-	if (strstr(line, "config file already exists") || strstr(line, "already initialized"))
-		return -EEXIST;
-	if (strstr(line, "unable to open config file") && !strstr(line, "Access Key") &&
-	    (strstr(line, "no such file") || strstr(line, "does not exist")))
-		return -ENOENT;
-	return str_has_prefix(line, "cannot mount ") ? -ENOENT : 0; /* this one is the jail's */
 }

@@ -1,11 +1,10 @@
 /*
- * What restic needs to reach a repository, and what its messages reveal.
+ * What restic needs to reach a repository.
  */
 #pragma once
 
 #include "model/swarm/repository.h"
 
-#define RESTIC_HOST_BYTES 64
 #define RESTIC_CA_DIR "/secrets/ca" /* in the jail; restic adds its roots to the host's */
 
 /* Its strings are in locked memory. */
@@ -23,8 +22,3 @@ int restic_access_init(struct restic_access *a, const struct repository *r, stru
 void restic_access_done(struct restic_access *a);
 /* Overwrites the credentials in a line of restic's output. */
 void restic_access_hide(const struct restic_access *a, char *line);
-/*
- * Returns the status (engine_restic.h) that a line of stderr stands for, or 0. If it describes a
- * lock, `ret_holder` receives the lock's host name.
- */
-int restic_message_parse(const char *line, char ret_holder[RESTIC_HOST_BYTES]);

@@ -1,21 +1,35 @@
 /*
- * Keeps restic's cache within its limit. See restic_cache.h, and "Local Cache" in restic's manual.
+ * Keeps restic's cache intact and within its limit. See restic_cache.h, and "Local Cache" in
+ * restic's manual.
+ *
+ * restic does not sync the cache, and 0.14 never replaces a damaged file in it. A file's name is
+ * the SHA-256 of its contents, so exactly the damaged ones can be removed, even while restic runs.
  */
 #include "agent/mover/tools/restic_cache.h"
 
 #include <fcntl.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/fs/below.h"
 #include "base/limits/swarm/tools.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
+#include "runtime/image/format/digest.h"
 #include "runtime/image/layer/usage.h"
 
 #define NAMES_BYTES (1u << 20)
+#define READ_BYTES (64u << 10)
+#define VERSION_BYTES 8
+#define LEVELS 3 /* of a file's path: TYPE/PREFIX/ID */
 
 /* A run that starts during a removal must not get the directory that is being removed. */
 static pthread_mutex_t preparing = PTHREAD_MUTEX_INITIALIZER;
+/* Files whose ctime is before this second have been verified. `preparing` guards it. */
+static int64_t verified_s;
+static atomic_bool distrusted;
 
 char *restic_cache_dir(const struct engine *engine, const char *id)
 {
@@ -38,6 +52,67 @@ static void cache_trim(const struct engine *engine, const char *id)
 	}
 }
 
+static bool file_matches_name(int fd, const char *name)
+{
+	auto_digest *d = digest_new();
+	auto_free char *piece = xmalloc(READ_BYTES);
+	char digest[DIGEST_TEXT_LEN + 1];
+	ssize_t n;
+
+	while ((n = read(fd, piece, READ_BYTES)) > 0)
+		digest_add(d, piece, (size_t)n);
+	digest_end(d, digest);
+	return n == 0 && str_has_suffix(digest, name);
+}
+
+/* Removes the damaged files that are `levels` below `dir`. */
+static void files_verify(int dir, unsigned levels)
+{
+	auto_dir_names names = {0};
+
+	(void)dir_names_read(dir, NAMES_BYTES, &names);
+	STRS_EACH (name, &names) {
+		auto_close int fd = -1;
+		struct stat st;
+
+		if (levels > 1 && (fd = open_below(dir, name, O_PATH | O_DIRECTORY)) >= 0)
+			files_verify(fd, levels - 1);
+		if (levels > 1 || !restic_id_is_valid(name) ||
+		    fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || st.st_ctime < verified_s)
+			continue;
+		fd = S_ISREG(st.st_mode) ? open_below(dir, name, O_RDONLY | O_NONBLOCK) : -1;
+		if (fd < 0 || !file_matches_name(fd, name))
+			(void)unlinkat(dir, name, 0);
+	}
+}
+
+/* restic does not use a cache whose file `version` is empty or has no number. */
+static void version_verify(int dir)
+{
+	auto_close int fd = open_below(dir, "version", O_RDONLY | O_NONBLOCK);
+	auto_buf text = BUF_INIT(VERSION_BYTES);
+
+	if (fd != -ENOENT && (fd < 0 || file_read_fd(fd, &text) < 0 || !str_same(text.p, "1")))
+		(void)unlinkat(dir, "version", 0);
+}
+
+static void cache_verify(const char *path)
+{
+	auto_close int dir = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int64_t now_s = clock_wall_ns() / NS_PER_SEC - 1; /* the clock of ctimes lags */
+
+	if (atomic_exchange(&distrusted, false) || now_s < verified_s)
+		verified_s = 0;
+	version_verify(dir);
+	files_verify(dir, LEVELS);
+	verified_s = now_s;
+}
+
+void restic_cache_distrust(void)
+{
+	distrusted = true;
+}
+
 int restic_cache_prepare(const struct engine *engine, const char *id, bool trim, struct err *e)
 {
 	auto_free char *dir = restic_cache_dir(engine, id);
@@ -47,18 +122,10 @@ int restic_cache_prepare(const struct engine *engine, const char *id, bool trim,
 	if (trim)
 		cache_trim(engine, id);
 	rc = dir_make(dir, 0700, e);
+	if (rc == 0)
+		cache_verify(dir);
 	(void)pthread_mutex_unlock(&preparing);
 	return rc;
-}
-
-void restic_cache_drop_snapshots(const struct engine *engine, const char *id)
-{
-	auto_free char *dir = restic_cache_dir(engine, id);
-	auto_free char *path = xasprintf("%s/snapshots", dir);
-
-	(void)pthread_mutex_lock(&preparing);
-	(void)dir_remove(AT_FDCWD, path, NULL);
-	(void)pthread_mutex_unlock(&preparing);
 }
 
 char *restic_cache_snapshot(const struct engine *engine, const char *id, const char *prefix)

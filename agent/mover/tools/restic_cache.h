@@ -9,11 +9,12 @@
 char *restic_cache_dir(const struct engine *engine, const char *id);
 /*
  * Creates it. With `trim`, it first removes the caches of other repositories, and this one if it
- * exceeds LIMIT_RESTIC_CACHE. It blocks.
+ * exceeds LIMIT_RESTIC_CACHE. It also removes damaged files, among those that have changed since
+ * the last call. It blocks.
  */
 int restic_cache_prepare(const struct engine *engine, const char *id, bool trim, struct err *e);
-/* Removes the cached snapshots, which no run may be using. It blocks. */
-void restic_cache_drop_snapshots(const struct engine *engine, const char *id);
+/* Makes the next restic_cache_prepare() verify all files. */
+void restic_cache_distrust(void);
 /* Returns the full ID of a snapshot that restic has saved, or NULL. The caller frees it. It blocks.
  */
 char *restic_cache_snapshot(const struct engine *engine, const char *id, const char *prefix);

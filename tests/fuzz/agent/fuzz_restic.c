@@ -4,10 +4,12 @@
  * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
  * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
+ * agent/mover/tools/restic_report.c
  */
 #include <assert.h>
 
 #include "agent/mover/tools/restic_access.h"
+#include "agent/mover/tools/restic_report.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
 
@@ -21,8 +23,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	size_t len = strlen(text), url_len = strcspn(text, "\n");
 	const struct repository r = {.url = {(uint8_t *)text, url_len},
 				     .environment = {(uint8_t *)text + url_len, len - url_len}};
+	auto_free char *message = restic_line_text(text);
+	const struct strs args = {.v = (char *[]){(char[]){"forget"}}, .n = 1};
 
-	(void)restic_message_parse(text, (char[RESTIC_HOST_BYTES]){0});
+	assert(strlen(message) <= len);
+	restic_report_add(&(struct restic_report){.args = &args}, message);
 	(void)restic_snapshots_parse((const char *)data, size, &list, NULL);
 	LIST_EACH (s, &list) {
 		assert(restic_id_is_valid(s->id) && (s == list.v || s[-1].time <= s->time));

@@ -1,0 +1,169 @@
+/*
+ * Reads restic's messages and exit status. See restic_report.h, and "Scripting" in restic's manual.
+ */
+#include "agent/mover/tools/restic_report.h"
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "base/str.h"
+
+#define EXIT_INCOMPLETE 3
+/* restic 0.14 exits with 1 instead of these. */
+#define EXIT_NO_REPOSITORY 10
+#define EXIT_LOCKED 11
+#define EXIT_WRONG_PASSWORD 12
+
+#define RETRYING " returned error, retrying after "
+
+char *restic_line_text(const char *line)
+{
+	json_auto_t *json = *line == '{' ? json_loads(line, 0, NULL) : NULL;
+	const char *message = json_string_value(json_object_get(json, "message"));
+	const char *item = json_string_value(json_object_get(json, "item"));
+	const char *why =
+		json_string_value(json_object_get(json_object_get(json, "error"), "message"));
+
+	if (!json_object_get(json, "message_type"))
+		return xstrdup(line);
+	if (item)
+		return xasprintf("cannot read %s%s%s", item, why ? ": " : "", str_or_empty(why));
+	return xstrdup(message ? message : str_or_empty(why));
+}
+
+static bool reports_absence(const char *line)
+{
+	return !strstr(line, "Access Key") &&
+	       (strstr(line, "no such file") || strstr(line, "does not exist") ||
+		strstr(line, "no matching ID"));
+}
+
+/* Returns the status that a line stands for, or 0. */
+static int cause_parse(const char *line)
+{
+	if (strstr(line, "repository is already locked"))
+		return -EBUSY;
+	if (strstr(line, "wrong password or no key found"))
+		return -EKEYREJECTED;
+	if (strstr(line, "config file already exists") || strstr(line, "already initialized"))
+		return -EEXIST;
+	if ((strstr(line, "unable to open config file") || str_has_prefix(line, "Stat(<config/")) &&
+	    reports_absence(line))
+		return -ENOENT;
+	return str_has_prefix(line, "cannot mount ") ? -ENOENT : 0; /* this one is the jail's */
+}
+
+/* ---- Work that was done in part ---- */
+
+/* The messages of other commands may quote the names of a volume's files. */
+static bool command_may_skip(const struct restic_report *r)
+{
+	return str_is_one_of(r->args->v[0],
+			     (const char *[]){"snapshots", "stats", "forget", "prune", NULL});
+}
+
+static bool command_names(const struct restic_report *r, const char *short_id)
+{
+	for (size_t i = 1; i < r->args->n && r->args->v[i]; i++)
+		if (str_has_prefix(r->args->v[i], short_id))
+			return true;
+	return false;
+}
+
+/* Returns whether the line has the prefix and then an ID, whose beginning it copies to `ret`. */
+static bool id_follows(const char *line, const char *prefix, char ret[RESTIC_SHORT_ID_LEN + 1])
+{
+	if (!str_has_prefix(line, prefix) ||
+	    strspn(line + strlen(prefix), "0123456789abcdef") < RESTIC_SHORT_ID_LEN)
+		return false;
+	(void)snprintf(ret, RESTIC_SHORT_ID_LEN + 1, "%s", line + strlen(prefix));
+	return true;
+}
+
+/* It is a complete answer that a snapshot which the command names does not exist. */
+static void omission_parse(struct restic_report *r, const char *line)
+{
+	char id[RESTIC_SHORT_ID_LEN + 1];
+	bool skips = id_follows(line, "could not load snapshot ", id) ||
+		     id_follows(line, "Ignoring \"", id);
+	bool retries = id_follows(line, "Load(<snapshot/", id) && strstr(line, RETRYING);
+
+	r->unlisted |= str_has_prefix(line, "could not load snapshots:");
+	r->refused += str_has_prefix(line, "unable to remove ") &&
+		      str_has_suffix(line, " from the repository");
+	r->snapshot_retried = retries;
+	if ((!skips && !retries) || (reports_absence(line) && command_names(r, id)))
+		return;
+	if (!r->skipped)
+		memcpy(r->snapshot, id, sizeof id);
+	r->skipped += skips;
+	r->snapshot_vanished |= reports_absence(line);
+}
+
+void restic_report_describe(const struct restic_report *r, struct buf *ret)
+{
+	if (r->refused)
+		(void)buf_addf(ret, "it cannot remove %u of its files; check its permissions",
+			       r->refused);
+	else if (r->unlisted)
+		(void)buf_adds(ret, "it cannot list the snapshots");
+	else
+		(void)buf_addf(ret, "it cannot read snapshot %s", r->snapshot);
+	if (!r->refused && !r->unlisted && r->skipped > 1)
+		(void)buf_addf(ret, " and %u more", r->skipped - 1);
+}
+
+/* ---- Lines and the exit status ---- */
+
+/* Drops Go's stack traces, advice that does not apply, and the delay before a retry. */
+static void line_shorten(char *line)
+{
+	char *retry = strstr(line, RETRYING);
+	const char *why = retry ? strstr(retry, ": ") : NULL;
+
+	if (*line == '\t' || !strchr(line, ' ') || str_has_prefix(line, "Is there a repository") ||
+	    str_has_prefix(line, "the `unlock` command"))
+		*line = '\0';
+	else if (why)
+		memmove(retry, why, strlen(why) + 1);
+}
+
+void restic_report_add(struct restic_report *r, char *line)
+{
+	const char *lock = strstr(line, "by PID ");
+	int cause = cause_parse(line);
+
+	r->cause = cause ? cause : r->cause;
+	if (lock)
+		(void)sscanf(lock, "by PID %*s on %63s", r->holder);
+	(void)id_follows(line, "unable to open cache: mkdir /cache/", r->uncached);
+	r->open_failures += str_has_prefix(line, "Stat(<config/") && strstr(line, RETRYING);
+	r->corrupt |= str_has_suffix(line, "invalid data returned");
+	r->lock_vanished = str_has_prefix(line, "Load(<lock/") && reports_absence(line);
+	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
+	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
+	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&
+			   (!r->ssh_warned || strstr(line, "verification failed"));
+	if (command_may_skip(r))
+		omission_parse(r, line);
+	line_shorten(line);
+}
+
+int restic_report_status(const struct restic_report *r, int exit_status)
+{
+	/* restic 0.18 retries a file for 15 minutes, and so is stopped before it can skip that. */
+	if ((exit_status == -ETIMEDOUT && r->snapshot_retried) ||
+	    (exit_status >= 0 && r->refused) || (exit_status == 0 && (r->unlisted || r->skipped)))
+		return -EUCLEAN;
+	if (exit_status <= 0)
+		return exit_status;
+	if (exit_status == EXIT_INCOMPLETE && str_same(r->args->v[0], "backup"))
+		return -ENODATA;
+	if (exit_status == EXIT_NO_REPOSITORY)
+		return -ENOENT;
+	if (exit_status == EXIT_LOCKED)
+		return -EBUSY;
+	if (exit_status == EXIT_WRONG_PASSWORD)
+		return -EKEYREJECTED;
+	return r->cause ? r->cause : -EIO;
+}

@@ -1,0 +1,47 @@
+/*
+ * What the stderr and the exit status of one restic process reveal.
+ *
+ * This is the only place that knows the wording of restic's failures. It was compared with the
+ * sources of 0.14 and 0.18; README.md lists the differences.
+ */
+#pragma once
+
+#include "base/buf.h"
+#include "base/table/table.h"
+
+#define RESTIC_HOST_BYTES 64
+#define RESTIC_SHORT_ID_LEN 8
+
+struct restic_report {
+	const struct strs *args; /* of the command; borrowed. It may end with NULL */
+	int cause;               /* the status (engine_restic.h) that a message stands for, or 0 */
+	char holder[RESTIC_HOST_BYTES];         /* the host name in a lock that it has run into */
+	char uncached[RESTIC_SHORT_ID_LEN + 1]; /* a repository whose cache it could not create */
+	unsigned open_failures; /* attempts to find the repository that it will repeat */
+
+	bool unlisted;    /* it could not get the snapshots' names */
+	unsigned skipped; /* snapshots that it could not read */
+	unsigned refused; /* files that it could not remove */
+	char snapshot[RESTIC_SHORT_ID_LEN +
+		      1];       /* the first of those, or else one that it retries */
+	bool snapshot_retried;  /* its last message is about such a retry */
+	bool snapshot_vanished; /* one was removed after it had been listed */
+	bool corrupt;           /* a file's contents did not match its name */
+
+	bool lock_vanished; /* it is retrying a lock that was removed after its listing */
+	bool ssh_failed;    /* it could not start its SFTP session */
+	bool ssh_warned;    /* ssh has begun its long warning about a changed host key */
+	bool ssh_reported;  /* it has relayed a whole message of ssh */
+};
+
+/*
+ * Returns the text of a line of stderr, which may be a JSON object. The text is no longer than the
+ * line, and may have several lines. The caller frees it.
+ */
+char *restic_line_text(const char *line);
+/* Records one line of that text. Shortens it to what a user needs, which may be nothing. */
+void restic_report_add(struct restic_report *r, char *line);
+/* Returns the command's status (engine_restic.h). `exit_status` is that of agent/tool/tool.h. */
+int restic_report_status(const struct restic_report *r, int exit_status);
+/* Describes what is missing from the work of a command whose status is -EUCLEAN. */
+void restic_report_describe(const struct restic_report *r, struct buf *ret);

@@ -1,0 +1,153 @@
+/*
+ * The meaning of the messages and exit statuses of restic 0.14 and 0.18.
+ */
+#include "unit/test.h"
+
+#include "agent/mover/tools/restic_report.h"
+
+#define ID "3cdc2d3f00112233445566778899aabbccddeeff00112233445566778899aabb"
+#define EXIT_ERROR(code, message) \
+	"{\"message_type\":\"exit_error\",\"code\":" #code ",\"message\":\"" message "\"}"
+
+static struct restic_report report;
+static char shown[1024], described[256];
+
+/* Returns the status of `restic COMMAND ARGUMENT` after this line. */
+static int outcome(const char *command, const char *argument, const char *line, int exit_status)
+{
+	CLEANUP(strs_done) struct strs args = {0};
+	auto_buf all = BUF_INIT(sizeof shown), what = BUF_INIT(sizeof described);
+	auto_free char *text = restic_line_text(line);
+
+	strs_add(&args, command);
+	strs_add(&args, argument);
+	report = (struct restic_report){.args = &args};
+	for (char *rest = text; rest;) {
+		char *part = strsep(&rest, "\n");
+
+		restic_report_add(&report, part);
+		(void)buf_adds(&all, part);
+	}
+	restic_report_describe(&report, &what);
+	(void)snprintf(shown, sizeof shown, "%s", buf_text(&all));
+	(void)snprintf(described, sizeof described, "%s", buf_text(&what));
+	return restic_report_status(&report, exit_status);
+}
+
+static void test_a_skipped_snapshot_fails_the_listing_and_is_named(void **state)
+{
+	static const char *const lines[] = {
+		"could not load snapshot 3cdc2d3f: load <snapshot/3cdc2d3f00>: invalid data "
+		"returned",
+		"Ignoring \"" ID "\", could not load snapshot: unexpected HTTP response (503)",
+		"Ignoring \"" ID "\": failed to load snapshot 3cdc2d3f: permission denied"};
+
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+		assert_int_equal(outcome("snapshots", "--json", lines[i], 0), -EUCLEAN);
+		assert_string_equal(described, "it cannot read snapshot 3cdc2d3f");
+		assert_int_equal(outcome("forget", ID, lines[i], 0), -EUCLEAN);
+		assert_int_equal(outcome("stats", ID, lines[i], 0), -EUCLEAN);
+		assert_int_equal(outcome("backup", "--json", lines[i], 0), 0);
+	}
+	assert_int_equal(outcome("snapshots", "--json", "could not load snapshots: 503", 0),
+			 -EUCLEAN);
+	assert_string_equal(described, "it cannot list the snapshots");
+}
+
+static void test_a_snapshot_that_is_retried_until_the_stall_is_named(void **state)
+{
+	static const char line[] = "Load(<snapshot/3cdc2d3f00>, 0, 0) returned error, retrying "
+				   "after 1.2s: unexpected HTTP response (503)";
+
+	assert_int_equal(outcome("snapshots", "--json", line, 0), 0);
+	assert_int_equal(outcome("snapshots", "--json", line, -ECANCELED), -ECANCELED);
+	assert_int_equal(outcome("snapshots", "--json", line, -ETIMEDOUT), -EUCLEAN);
+	assert_string_equal(described, "it cannot read snapshot 3cdc2d3f");
+	assert_string_equal(shown,
+			    "Load(<snapshot/3cdc2d3f00>, 0, 0): unexpected HTTP response (503)");
+}
+
+static void test_a_named_snapshot_that_does_not_exist_is_no_omission(void **state)
+{
+	static const char *const lines[] = {
+		"Ignoring \"" ID "\": no matching ID found for prefix \"" ID "\"",
+		"Ignoring \"" ID "\": failed to load snapshot 3cdc2d3f: <snapshot/3cdc2d3f00> does "
+		"not exist"};
+
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+		assert_int_equal(outcome("forget", ID, lines[i], 0), 0);
+		assert_false(report.snapshot_vanished);
+		assert_int_equal(outcome("snapshots", "--json", lines[i], 0), -EUCLEAN);
+		assert_true(report.snapshot_vanished);
+	}
+}
+
+static void test_a_refused_removal_fails_whatever_the_exit_status(void **state)
+{
+	static const char old[] = "unable to remove <snapshot/3cdc2d3f00> from the repository";
+	static const char new[] = "unable to remove data/" ID " from the repository";
+
+	assert_int_equal(outcome("forget", ID, old, 1), -EUCLEAN);
+	assert_int_equal(outcome("prune", "", new, 0), -EUCLEAN);
+	assert_int_equal(outcome("forget", ID, new, 3), -EUCLEAN);
+	assert_contains(described, "cannot remove 1 of its files");
+}
+
+static void test_exit_statuses_and_older_messages_give_the_same_codes(void **state)
+{
+	assert_int_equal(outcome("cat", "config", "", 10), -ENOENT);
+	assert_int_equal(outcome("cat", "config", "", 11), -EBUSY);
+	assert_int_equal(outcome("cat", "config", "", 12), -EKEYREJECTED);
+	assert_int_equal(outcome("backup", "", "", 3), -ENODATA);
+	assert_int_equal(outcome("forget", ID, "", 3), -EIO);
+	assert_int_equal(outcome("cat", "config", "Fatal: wrong password or no key found", 1),
+			 -EKEYREJECTED);
+	assert_int_equal(
+		outcome("cat", "config",
+			"Stat(<config/0000000000>) returned error, retrying after 1s: Stat: "
+			"The specified bucket does not exist",
+			1),
+		-ENOENT);
+	assert_int_equal(
+		outcome("cat", "config",
+			"Fatal: unable to open config file: Stat: The AWS Access Key Id you "
+			"provided does not exist in our records.",
+			1),
+		-EIO);
+}
+
+static void test_json_errors_are_read_and_shown_as_text(void **state)
+{
+	assert_int_equal(
+		outcome("backup", "--json",
+			EXIT_ERROR(11, "repository is already locked by PID 2 on shoal-1 by "
+				       "root\\nthe `unlock` command can be used"),
+			11),
+		-EBUSY);
+	assert_string_equal(report.holder, "shoal-1");
+	assert_string_equal(shown, "repository is already locked by PID 2 on shoal-1 by root");
+	(void)outcome(
+		"backup", "--json",
+		EXIT_ERROR(1, "load \\u003cindex/1\\u003e failed\\nmain.run\\n\\tmain.go:1 +0x1"),
+		1);
+	assert_string_equal(shown, "load <index/1> failed");
+	(void)outcome("backup", "--json",
+		      "{\"message_type\":\"error\",\"error\":{\"message\":\"no access\"},"
+		      "\"item\":\"/a\"}",
+		      3);
+	assert_string_equal(shown, "cannot read /a: no access");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(test_a_skipped_snapshot_fails_the_listing_and_is_named),
+		TEST(test_a_snapshot_that_is_retried_until_the_stall_is_named),
+		TEST(test_a_named_snapshot_that_does_not_exist_is_no_omission),
+		TEST(test_a_refused_removal_fails_whatever_the_exit_status),
+		TEST(test_exit_statuses_and_older_messages_give_the_same_codes),
+		TEST(test_json_errors_are_read_and_shown_as_text),
+	};
+
+	return RUN_TESTS(tests);
+}
