@@ -30,6 +30,16 @@ def text_of(data):
     return base64.b64encode(data).decode()
 
 
+def write_key(path, master, password):
+    """Adds a key to the repository, and returns its ID."""
+    keys = {"encrypt": text_of(master[:32]), "mac": {"k": text_of(master[32:48]), "r": text_of(master[48:])}}
+    salt = os.urandom(64)
+    data = encrypt(hashlib.scrypt(password.encode(), salt=salt, n=2, r=1, p=1), json.dumps(keys).encode())
+    key = json.dumps({"kdf": "scrypt", "N": 2, "r": 1, "p": 1, "salt": text_of(salt), "data": text_of(data)})
+    (path / "keys" / (identifier := hashlib.sha256(key.encode()).hexdigest())).write_text(key)
+    return identifier
+
+
 def write_repository(path, user_password):
     """Returns the master key, and the password that Shoal derives for its nodes. That has a key already."""
     master, identifier = os.urandom(64), os.urandom(32).hex()
@@ -40,10 +50,6 @@ def write_repository(path, user_password):
     root = hashlib.scrypt(user_password.encode(), salt=identifier.encode(), n=32768, r=8, p=4,
                           maxmem=64 << 20, dklen=32)
     node_password = hmac.new(root, b"shoal repository password", "sha256").hexdigest()
-    keys = {"encrypt": text_of(master[:32]), "mac": {"k": text_of(master[32:48]), "r": text_of(master[48:])}}
     for password in (user_password, node_password):
-        salt = os.urandom(64)
-        data = encrypt(hashlib.scrypt(password.encode(), salt=salt, n=2, r=1, p=1), json.dumps(keys).encode())
-        key = json.dumps({"kdf": "scrypt", "N": 2, "r": 1, "p": 1, "salt": text_of(salt), "data": text_of(data)})
-        (path / "keys" / hashlib.sha256(key.encode()).hexdigest()).write_text(key)
+        write_key(path, master, password)
     return master, node_password

@@ -26,6 +26,16 @@ typedef void (*engine_sized)(void *arg, int status, const struct container_sizes
 void engine_container_sizes(struct engine *engine, const struct strs *ids, engine_sized done,
 			    void *arg);
 
+/* The node's snapshots and other copies of volumes; see agent/mover/README.md. */
+struct copies_size {
+	int64_t count;
+	int64_t bytes; /* allocated to their files, including blocks that reflinks share */
+};
+typedef void (*engine_copies_sized)(void *arg, int status, const struct copies_size *size,
+				    const struct err *e);
+/* Measures the copies. It shares a queue with engine_container_sizes(), and fails like it. */
+void engine_copies_size(struct engine *engine, engine_copies_sized done, void *arg);
+
 /* Read the records with file_changes_next(). The callback may take over the buffer. */
 typedef void (*engine_compared)(void *arg, int status, struct buf *changes, const struct err *e);
 /*

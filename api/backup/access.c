@@ -3,6 +3,7 @@
  */
 #include "api/backup/access.h"
 
+#include "api/cluster/slots.h"
 #include "api/error.h"
 #include "base/crypt/crypto.h"
 #include "base/crypt/password.h"
@@ -36,22 +37,30 @@ static char *url_without_credentials(const char *url)
 }
 
 /* The parser's error is dropped, because it may quote a secret. */
-static int access_read(struct backup_request *b, struct err *e)
+int backup_body_read(struct backup_request *b, const struct table *t, void *ret, const char *needs,
+		     struct err *e)
 {
-	struct repository *repository = &b->access.repository;
-	auto_buf environment = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
-	struct repository_access body = {0};
 	struct buf *text = b->r->body;
 	int rc = 0;
 
 	if (text->len > LIMIT_REPOSITORY_ACCESS)
 		rc = err_set(e, -EMSGSIZE, "the password, variables and keys exceed %u bytes",
 			     LIMIT_REPOSITORY_ACCESS);
-	else if (api_req_read(b->r, &repository_access_table, &body, NULL) < 0)
-		rc = err_set(e, -EINVAL,
-			     "invalid JSON: it needs Repository, and Password in base64");
+	else if (api_req_read(b->r, t, ret, NULL) < 0)
+		rc = err_set(e, -EINVAL, "invalid JSON: it needs %s", needs);
 	if (text->len)
 		explicit_bzero(text->p, text->len);
+	return rc;
+}
+
+static int access_read(struct backup_request *b, struct err *e)
+{
+	struct repository *repository = &b->access.repository;
+	auto_buf environment = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
+	struct repository_access body = {0};
+	int rc = backup_body_read(b, &repository_access_table, &body,
+				  "Repository, and Password in base64", e);
+
 	STRS_EACH (line, &body.environment) {
 		if (strpbrk(line, "\r\n"))
 			rc = err_set(e, -EINVAL, "the value of a variable has several lines");
@@ -74,28 +83,36 @@ static int access_read(struct backup_request *b, struct err *e)
 /* ---- Opening ---- */
 
 /* The purposes and the cost are fixed for good: a rebuild derives the keys of earlier releases. */
+int backup_access_derive(const struct bytes *password, struct swarm_repository *r, struct err *e)
+{
+	uint8_t root[SHA256_LEN], key[SHA256_LEN];
+	char hex[2 * SHA256_LEN + 1];
+
+	if (password_stretch(password->p, password->n, r->repository.id, root, e) < 0)
+		return e->code;
+	crypto_derive(root, sizeof root, "shoal repository password", key);
+	hex_encode(key, sizeof key, hex);
+	secret_free(r->repository.password.p, r->repository.password.n);
+	r->repository.password = secret_bytes(hex, strlen(hex));
+	crypto_derive(root, sizeof root, "shoal swarm state", key);
+	r->state_key = secret_bytes(key, sizeof key);
+	explicit_bzero(root, sizeof root);
+	explicit_bzero(key, sizeof key);
+	explicit_bzero(hex, sizeof hex);
+	return 0;
+}
+
 static void keys_derive(struct backup_request *b)
 {
 	json_auto_t *config = json_loadb(buf_text(&b->output), b->output.len, 0, NULL);
 	const char *id = json_string_value(json_object_get(config, "id"));
-	uint8_t root[SHA256_LEN], key[SHA256_LEN];
-	char hex[2 * SHA256_LEN + 1];
 
 	if (!restic_id_is_valid(id)) {
 		(void)err_set(&b->r->err, -EIO, "restic has reported no ID for the repository");
 		return;
 	}
 	b->access.repository.id = xstrdup(id);
-	if (password_stretch(b->password.p, b->password.n, id, root, &b->r->err) < 0)
-		return;
-	crypto_derive(root, sizeof root, "shoal repository password", key);
-	hex_encode(key, sizeof key, hex);
-	b->access.repository.password = secret_bytes(hex, strlen(hex));
-	crypto_derive(root, sizeof root, "shoal swarm state", key);
-	b->access.state_key = secret_bytes(key, sizeof key);
-	explicit_bzero(root, sizeof root);
-	explicit_bzero(key, sizeof key);
-	explicit_bzero(hex, sizeof hex);
+	(void)backup_access_derive(&b->password, &b->access, &b->r->err);
 }
 
 static void config_read(struct backup_request *b, struct bytes password, int expected,
@@ -141,9 +158,12 @@ void backup_access_open(struct backup_request *b, bool create, backup_step *then
 
 static void key_tried(struct backup_request *b)
 {
-	static const char *const args[] = {
-		"key", "add", "--user=shoal", "--new-password-file", RESTIC_NEW_PASSWORD_FILE,
-		NULL};
+	static const char *const args[] = {"key",
+					   "add",
+					   "--user=" RESTIC_KEY_USER_NODES,
+					   "--new-password-file",
+					   RESTIC_NEW_PASSWORD_FILE,
+					   NULL};
 
 	if (b->status == 0)
 		b->then(b);
@@ -166,23 +186,13 @@ void backup_access_add_key(struct backup_request *b, backup_step *then)
 	config_read(b, (struct bytes){0}, -EKEYREJECTED, key_tried);
 }
 
-static void keys_received(struct backup_request *b)
+/* api_control() frees `b` before it reads the request. */
+void backup_access_submit(struct backup_request *b, enum control_op op)
 {
-	json_auto_t *keys = json_loadb(buf_text(&b->output), b->output.len, 0, NULL);
+	struct swarm_repository access = b->access;
 
-	for (size_t i = 0; i < json_array_size(keys); i++)
-		if (json_is_true(json_object_get(json_array_get(keys, i), "current")))
-			str_set(&b->access.repository.key,
-				json_string_value(json_object_get(json_array_get(keys, i), "id")));
-	b->then(b);
-}
-
-void backup_access_find_key(struct backup_request *b, backup_step *then)
-{
-	b->then = then;
-	backup_command(
-		b,
-		&(struct restic_command){.args = (const char *[]){"key", "list", "--json", NULL},
-					 .output_max = LIMIT_REPOSITORY_ACCESS},
-		0, keys_received);
+	b->access = (struct swarm_repository){0};
+	api_control(b->r, &(struct control_request){.op = op, .repository = &access}, 200,
+		    api_created_write);
+	table_done(&swarm_repository_table, &access);
 }

@@ -8,13 +8,13 @@
 
 #include "api/backup/access.h"
 #include "api/backup/rebuild_images.h"
+#include "api/backup/state.h"
 #include "api/cluster/backup.h"
 #include "api/error.h"
 #include "api/routes.h"
 #include "base/clock.h"
 #include "base/limits/swarm/raft.h"
 #include "base/str.h"
-#include "model/wire/backup.h"
 
 #define NOT_FRESH                                                                                \
 	"this node is already part of a swarm that was not rebuilt from this snapshot: rebuild " \
@@ -70,36 +70,9 @@ static void state_prepare(struct backup_request *b)
 		backup_access_add_key(b, key_added);
 }
 
-static int state_feed(void *load, const void *p, size_t n, struct err *e)
-{
-	return store_load_feed(load, p, n, e);
-}
-
-static void state_decode(struct backup_request *b)
-{
-	struct seal_key *key = seal_key_from(b->access.state_key.p);
-	struct store_load *load = store_load_new();
-	struct backup_reader *reader = backup_reader_new(
-		key, &(struct backup_reader_ops){.arg = load, .state = state_feed});
-	struct err *e = &b->r->err;
-
-	if (backup_reader_feed(reader, buf_text(&b->output), b->output.len, e) == 0 &&
-	    backup_reader_finish(reader, e) == 0 && store_load_finish(load, e) == 0)
-		store_swap(b->state = store_new(), load);
-	if (e->code == -EKEYREJECTED)
-		(void)err_set(e, -EINVAL,
-			      "the password opens the repository, but the state needs the one that "
-			      "`shoal backup enable` was given before this snapshot");
-	if (e->code)
-		(void)err_wrap(e, "cannot read snapshot %.8s", b->report.state->id);
-	backup_reader_free(reader);
-	store_load_free(load);
-	seal_key_unref(key);
-}
-
 static void state_received(struct backup_request *b)
 {
-	backup_work(b, state_decode, state_prepare);
+	backup_state_open(b, state_prepare);
 }
 
 static bool snapshot_is_state(const struct restic_snapshot *s, const void *arg)

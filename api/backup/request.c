@@ -31,6 +31,12 @@ static void request_free(void *state)
 	table_done(&swarm_repository_table, &b->access);
 	table_done(&rebuild_report_table, &b->report);
 	secret_free(b->password.p, b->password.n);
+	table_done(&swarm_repository_table, &b->stored);
+	for (size_t i = 0; i < ARRAY_LEN(b->former); i++)
+		secret_free(b->former[i].p, b->former[i].n);
+	restic_keys_done(&b->keys);
+	buf_done(&b->state_file);
+	store_free(b->other_state);
 	restic_snapshots_done(&b->snapshots);
 	if (b->state)
 		store_free(b->state);
@@ -107,7 +113,7 @@ static void command_done(void *arg, int status, struct buf *output, const struct
 void backup_command(struct backup_request *b, struct restic_command *c, int expected,
 		    backup_step *next)
 {
-	c->repository = &b->access.repository;
+	c->repository = c->repository ? c->repository : &b->access.repository;
 	c->done = command_done;
 	c->arg = b;
 	b->expected = expected;

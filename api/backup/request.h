@@ -9,6 +9,7 @@
 #include "agent/engine/engine_restic.h"
 #include "api/cluster/swarm.h"
 #include "manager/manager_backup.h"
+#include "model/swarm/restic_key.h"
 
 struct backup_request;
 typedef void backup_step(struct backup_request *b);
@@ -25,6 +26,18 @@ struct backup_request {
 	size_t images_done; /* of the report's */
 	struct restic_image_run *image_run;
 
+	/* For state.c: the encrypted state, and the others that are read to find its key. */
+	struct buf state_file;
+	struct store *other_state;
+	size_t states_read;
+
+	/* For keys.c. */
+	struct swarm_repository stored; /* as it was when the request arrived */
+	struct bytes former[2];         /* the passwords that are being replaced */
+	size_t n_former, former_at;
+	struct restic_keys keys;
+	size_t key_at;
+
 	struct buf output; /* of the latest command */
 	int status;        /* of that command, if it is the error that was expected */
 	int expected;
@@ -35,7 +48,10 @@ struct backup_request {
 
 /* Uses the swarm's repository, unless `m` is NULL. If it returns NULL, it has responded. */
 struct backup_request *backup_request_new(struct api_req *r, struct manager *m);
-/* Runs the command on `access`. The error `expected`, unless it is 0, does not end the request. */
+/*
+ * Runs the command, by default on `access`. The error `expected`, unless it is 0, does not end the
+ * request.
+ */
 void backup_command(struct backup_request *b, struct restic_command *c, int expected,
 		    backup_step *next);
 /* Calls `run` on the thread pool. It fails by setting b->r->err. */

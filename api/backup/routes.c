@@ -5,6 +5,7 @@
 
 #include "api/backup/access.h"
 #include "api/backup/foreign.h"
+#include "api/backup/keys.h"
 #include "api/backup/rebuild.h"
 #include "api/cluster/slots.h"
 #include "api/error.h"
@@ -14,37 +15,18 @@
 
 /* ---- The repository ---- */
 
-/* api_control() frees `b` before it reads the request. */
-static void enable_send(struct backup_request *b)
-{
-	struct swarm_repository access = b->access;
-
-	b->access = (struct swarm_repository){0};
-	api_control(b->r,
-		    &(struct control_request){.op = CONTROL_REPOSITORY_SET, .repository = &access},
-		    200, api_created_write);
-	table_done(&swarm_repository_table, &access);
-}
-
-static void enable_find_key(struct backup_request *b)
-{
-	backup_access_find_key(b, enable_send);
-}
-
-static void enable_opened(struct backup_request *b)
-{
-	backup_access_add_key(b, enable_find_key);
-}
-
 static void enable_ready(struct api_req *r, struct manager *m)
 {
+	const struct store *s = manager_store(m);
 	struct backup_request *b;
 
-	if (control_feature_check(manager_store(m), FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE,
-				  &r->err) < 0)
+	if (control_feature_check(s, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, &r->err) < 0) {
 		api_reply_error(r, &r->err);
-	else if ((b = backup_request_new(r, NULL)))
-		backup_access_open(b, true, enable_opened);
+	} else if ((b = backup_request_new(r, NULL))) {
+		if (store_repository(s))
+			table_copy(&swarm_repository_table, &b->stored, store_repository(s));
+		backup_access_open(b, true, backup_keys_enable);
+	}
 }
 
 static void repository_inspect_ready(struct api_req *r, struct manager *m)
@@ -222,6 +204,7 @@ static const struct api_route routes[] = {
 	{"PUT", "/backup", api_swarm_read, API_BODY_JSON, enable_ready},
 	{"DELETE", "/backup", repository_disable, API_BODY_NONE, NULL},
 	{"POST", "/backup/check", api_swarm_read, API_BODY_NONE, repository_check_ready},
+	{"POST", "/backup/password", backup_password_handler, API_BODY_JSON, NULL},
 	{"POST", "/backup/rebuild", backup_rebuild_handler, API_BODY_JSON, NULL},
 	{"POST", "/backup/rehearse", backup_rebuild_handler, API_BODY_JSON, NULL},
 	{"GET", "/backup/snapshots", api_swarm_read, API_BODY_NONE, snapshots_ready},

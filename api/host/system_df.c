@@ -50,6 +50,7 @@ struct df {
 	struct strmap names; /* maps the containers' image names to the current image IDs */
 	struct container_sizes sizes;
 	struct volumes volumes;
+	struct copies_size copies;
 	struct build_usages cache;
 	bool verbose, summaries;
 	int part;
@@ -188,7 +189,7 @@ static bool df_section_open(struct df *d, struct buf *out)
 	return d->verbose;
 }
 
-/* Ends the response. The logs of removed tasks are listed only if there are any. */
+/* Ends the response. Logs of removed tasks and copies of volumes appear only if there are any. */
 static void df_close(const struct df *d, struct buf *out)
 {
 	int64_t bytes, logs = engine_log_archive_usage(d->engine, &bytes);
@@ -196,6 +197,9 @@ static void df_close(const struct df *d, struct buf *out)
 	if (logs > 0 && d->wanted[DF_CONTAINERS])
 		(void)buf_addf(out, ",\"ArchivedLogs\":%" PRId64 ",\"ArchivedLogsSize\":%" PRId64,
 			       logs, bytes);
+	if (d->copies.count > 0)
+		(void)buf_addf(out, ",\"VolumeCopies\":%" PRId64 ",\"VolumeCopiesSize\":%" PRId64,
+			       d->copies.count, d->copies.bytes);
 	(void)buf_adds(out, "}\n");
 }
 
@@ -259,6 +263,18 @@ static void df_cache(struct df *d)
 		df_fail(d, &e);
 }
 
+static void copies_sized(void *arg, int status, const struct copies_size *size, const struct err *e)
+{
+	struct df *d = arg;
+
+	if (status < 0) {
+		df_fail(d, e);
+		return;
+	}
+	d->copies = *size;
+	df_cache(d);
+}
+
 static void volumes_measured(void *arg, int status, const struct volumes *found,
 			     const struct err *e)
 {
@@ -270,7 +286,7 @@ static void volumes_measured(void *arg, int status, const struct volumes *found,
 	}
 	LIST_EACH (v, found)
 		table_copy(&volume_table, LIST_ADD(&d->volumes), v);
-	df_cache(d);
+	engine_copies_size(d->engine, copies_sized, d);
 }
 
 static void df_volumes(struct df *d)

@@ -68,6 +68,8 @@ struct df_view {
 	int64_t layers_size;
 	uint64_t archived_logs;
 	int64_t archived_logs_size;
+	uint64_t copies; /* local snapshots and other copies of volumes */
+	int64_t copies_size;
 	LIST_OF(struct image_view) images;
 	LIST_OF(struct container_view) containers;
 	LIST_OF(struct df_volume) volumes;
@@ -82,6 +84,8 @@ static const struct field df_view_fields[] = {
 	FIELD_LIST(T, 0, cache, "BuildCache", 0, df_cache),
 	FIELD_U64(T, 0, archived_logs, "ArchivedLogs", 0),
 	FIELD_I64(T, 0, archived_logs_size, "ArchivedLogsSize", 0),
+	FIELD_U64(T, 0, copies, "VolumeCopies", 0),
+	FIELD_I64(T, 0, copies_size, "VolumeCopiesSize", 0),
 };
 #undef T
 static TABLE_DEFINE(df_view, df_view_fields);
@@ -214,6 +218,8 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 	const struct df_sum sums[] = {images_sum(c, v), containers_sum(v), volumes_sum(v),
 				      cache_sum(v)};
 	const struct df_sum logs = logs_sum(v);
+	/* The node removes a copy as soon as nothing needs it. */
+	const struct df_sum copies = {"Volume Copies", v->copies, v->copies, v->copies_size, 0};
 	struct listing l;
 	int status;
 
@@ -222,6 +228,8 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 		sum_row(&l, &sums[i]);
 	if (logs.total && !str_is_set(format))
 		sum_row(&l, &logs);
+	if (copies.total && !str_is_set(format))
+		sum_row(&l, &copies);
 	status = listing_format(c, &l, format);
 	listing_done(&l);
 	return status;
@@ -374,6 +382,18 @@ static void print_logs(struct cli *c, struct df_view *v)
 	listing_done(&l);
 }
 
+static void print_copies(struct cli *c, const struct df_view *v)
+{
+	char size[TEXT_SHORT];
+
+	size_human((double)v->copies_size, 4, size);
+	if (v->copies)
+		(void)fprintf(c->out,
+			      "\nSnapshots and other copies of volumes: %s, including blocks that "
+			      "reflinks share\n",
+			      size);
+}
+
 static void print_parts(struct cli *c, struct df_view *v)
 {
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
@@ -389,6 +409,7 @@ static void print_parts(struct cli *c, struct df_view *v)
 		listing_done(&l);
 	}
 	print_logs(c, v);
+	print_copies(c, v);
 }
 
 /* Removes the rows' internal template keys, which must not be printed. */

@@ -149,6 +149,9 @@ static const struct flag restore_flags[] = {
 	{"ssh-key", 0, FLAG_STRING, "File with the private key for an SFTP server"}
 /* clang-format on */
 static const struct flag backup_enable_flags[] = {REPOSITORY_FLAGS};
+static const struct flag backup_password_flags[] = {
+	{"new-password-file", 0, FLAG_STRING, "File with the new password"},
+	{"password-file", 0, FLAG_STRING, "File with the password that the swarm uses now"}};
 static const struct flag backup_rebuild_flags[] = {
 	REPOSITORY_FLAGS,
 	SWARM_ADDRESS_FLAGS,
@@ -426,6 +429,8 @@ static const struct command commands[] = {
 	 cli_backup_enable, F(backup_enable_flags), 0, 0, false},
 	{"backup ls", "backup list", "[OPTIONS] [SERVICE[.SLOT]]", "List the snapshots in the repository",
 	 cli_backup_ls, F(backup_ls_flags), 0, 1, false},
+	{"backup password", NULL, "[OPTIONS]", "Change the repository's password, and remove the old one's keys",
+	 cli_backup_password, F(backup_password_flags), 0, 0, false},
 	{"backup rebuild", NULL, "[OPTIONS]", "Rebuild a swarm and its volumes from a repository on this node",
 	 cli_backup_rebuild, F(backup_rebuild_flags), 0, 0, false},
 	{"backup restore", NULL, "[OPTIONS] SERVICE[.SLOT]", "Replace a slot's volumes with a snapshot or a kept volume",

@@ -1,5 +1,5 @@
 /*
- * `backup enable`, `disable`, `status`, `check`, `ls`, `run` and `restore`.
+ * `backup enable`, `password`, `disable`, `status`, `check`, `ls`, `run` and `restore`.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -49,6 +49,48 @@ static int state_await(struct cli *c, struct repository_view *v, struct err *e)
 	return rc;
 }
 
+/* Waits for a state that the password opens, and fails unless the leader has found its keys. */
+static int password_await(struct cli *c, struct repository_view *v, struct err *e)
+{
+	int rc = state_await(c, v, e);
+
+	if (rc == 0 && v->r.keys.fault)
+		return err_set(e, -EIO, "in the repository, %s; see `shoal status`",
+			       v->r.keys.fault);
+	return rc;
+}
+
+/* Waits until the leader has removed the superseded keys that `v` lists. */
+static int superseded_await(struct cli *c, struct repository_view *v, struct err *e)
+{
+	const struct repository_keys *keys = &v->r.keys;
+	auto_buf ids = CALL_PATH;
+	int64_t outage = 0;
+	int rc = 0;
+
+	if (keys->superseded.n)
+		(void)fputs(
+			"Removing the old password's keys, once no backup uses the repository.\n",
+			c->out);
+	(void)fflush(c->out);
+	while (rc == 0 && keys->superseded.n && !keys->error && !keys->fault && !v->r.state.error) {
+		(void)poll(NULL, 0, PROGRESS_POLL_MS);
+		do
+			rc = repository_get(c, v, e);
+		while (progress_outage_wait(c, &outage, rc, e));
+	}
+	if (rc < 0 || !keys->superseded.n)
+		return rc;
+	STRS_EACH (id, &keys->superseded)
+		(void)buf_addf(&ids, "%s%.8s", ids.len ? ", " : "", id);
+	return err_set(e, -EIO,
+		       "the old password's keys (%s) remain, and the leader will try again: %s",
+		       buf_text(&ids),
+		       keys->fault   ? keys->fault
+		       : keys->error ? keys->error
+				     : v->r.state.error);
+}
+
 int cli_backup_enable(struct cli *c, const struct flags *f)
 {
 	struct repository_view v = {0};
@@ -60,7 +102,7 @@ int cli_backup_enable(struct cli *c, const struct flags *f)
 	path_add(&path, "/backup");
 	rc = backup_access_send(c, f, "PUT", &path, &id_view_table, &answer, &e);
 	call_warnings_print(c, &answer.warnings);
-	if (rc == 0 && state_await(c, &v, &e) < 0)
+	if (rc == 0 && password_await(c, &v, &e) < 0)
 		rc = err_wrap(&e, "backups are enabled, but are not known to work");
 	if (rc == 0)
 		(void)fprintf(c->out,
@@ -68,6 +110,30 @@ int cli_backup_enable(struct cli *c, const struct flags *f)
 			      "Keep the password outside the swarm: nothing can be rebuilt without "
 			      "it.\n",
 			      v.r.repository.location);
+	if (rc == 0 && superseded_await(c, &v, &e) < 0)
+		(void)fprintf(c->err, "WARNING! %s\n", err_text(&e));
+	table_done(&id_view_table, &answer);
+	table_done(&repository_view_table, &v);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
+
+int cli_backup_password(struct cli *c, const struct flags *f)
+{
+	struct repository_view v = {0};
+	struct id_view answer = {0};
+	struct err e = ERR_INIT;
+	int rc = backup_passwords_send(c, f, &id_view_table, &answer, &e);
+
+	call_warnings_print(c, &answer.warnings);
+	if (rc == 0 && password_await(c, &v, &e) < 0)
+		rc = err_wrap(&e, "the change is incomplete, so keep both passwords and repeat it");
+	if (rc == 0)
+		(void)fputs("The new password now rebuilds the swarm.\n", c->out);
+	if (rc == 0 && (rc = superseded_await(c, &v, &e)) == 0)
+		(void)fputs(
+			"The password is changed. Other swarms that share it need `shoal backup "
+			"enable` again.\n",
+			c->out);
 	table_done(&id_view_table, &answer);
 	table_done(&repository_view_table, &v);
 	return rc < 0 ? cli_fail(c, &e) : 0;

@@ -1,5 +1,5 @@
 /*
- * Reading the files of `backup enable` and `backup rebuild`. See backup_access.h.
+ * Reading the files of `backup enable`, `password` and `rebuild`. See backup_access.h.
  *
  * As in restic, the variables can name the repository and its password, and flags override them.
  */
@@ -107,4 +107,26 @@ int backup_access_send(struct cli *c, const struct flags *f, const char *method,
 	strmap_done(&vars);
 	table_done(&repository_access_table, &access);
 	return rc;
+}
+
+int backup_passwords_send(struct cli *c, const struct flags *f, const struct table *t, void *ret,
+			  struct err *e)
+{
+	const char *old_file = flag_text(f, "password-file"),
+		   *new_file = flag_text(f, "new-password-file");
+	auto_buf old = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
+	auto_buf next = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
+	auto_buf body = BUF_SECRET(8 * LIMIT_REPOSITORY_ACCESS);
+	auto_buf path = CALL_PATH;
+
+	if (!old_file || !new_file)
+		return err_set(e, -EINVAL, "--password-file and --new-password-file are required");
+	if (access_file_read(old_file, &old, e) < 0 || access_file_read(new_file, &next, e) < 0)
+		return e->code;
+	(void)json_write(&password_change_table,
+			 &(struct password_change){{(uint8_t *)old.p, old.len},
+						   {(uint8_t *)next.p, next.len}},
+			 &body);
+	path_add(&path, "/backup/password");
+	return call_read(c, "POST", buf_text(&path), &body, t, ret, e);
 }

@@ -943,6 +943,39 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /backup/password:
+    post:
+      operationId: BackupPassword
+      summary: Change the repository's password
+      description: |
+        Adds keys for the new password. The leader then backs up the swarm's state, and removes the keys of the old one.
+        The change is complete when `GET /backup` shows neither `SwarmStatePending` nor `Keys.Superseded`. The request
+        can be repeated.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [Password, NewPassword]
+              properties:
+                Password: {type: string, format: byte, description: The contents of the old password file.}
+                NewPassword: {type: string, format: byte}
+      responses:
+        "200":
+          description: The swarm uses the new password.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string, description: restic's ID of the repository.}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
   /backup/rebuild:
     post:
       operationId: BackupRebuild
@@ -3197,6 +3230,12 @@ components:
               Snapshot: {type: string, description: Absent until the image is saved.}
               EndedAt: {type: string, format: date-time, description: Of the latest attempt.}
               Error: {type: string, description: Why the latest attempt failed.}
+        Keys:
+          type: object
+          properties:
+            Superseded: {type: array, items: {type: string}, description: The IDs of keys that the leader is to remove.}
+            Fault: {type: string, description: Why the password may no longer rebuild the swarm.}
+            Error: {type: string, description: Why the keys could not be checked or removed.}
         Prune: {$ref: "#/components/schemas/RepositoryRun"}
         PrunedAt: {type: string, format: date-time, description: When the space of removed snapshots was last freed.}
         RebuiltFrom: {type: array, items: {type: string}, description: The IDs of the swarms that preceded this one.}

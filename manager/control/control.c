@@ -126,6 +126,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_SLOT_CANCEL] = control_slot_cancel,
 	[CONTROL_VOLUME_RESULTS] = control_volume_results,
 	[CONTROL_REPOSITORY_SET] = control_repository_set,
+	[CONTROL_REPOSITORY_PASSWORD] = control_repository_password,
 	[CONTROL_REPOSITORY_REMOVE] = control_repository_remove,
 	[CONTROL_REPOSITORY_RESULT] = control_repository_result,
 	[CONTROL_RETENTION_FOUND] = control_retention_found,

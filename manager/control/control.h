@@ -83,7 +83,8 @@ enum control_op {
 	CONTROL_REPOSITORY_SET = 106,
 	CONTROL_REPOSITORY_REMOVE = 107,
 	CONTROL_REPOSITORY_RESULT = 108, /* the runs in `repository` whose `ended` is set */
-	CONTROL_FOLLOW_SET = 110,        /* these five are for stack `id` */
+	CONTROL_REPOSITORY_PASSWORD = 109,
+	CONTROL_FOLLOW_SET = 110, /* these five are for stack `id` */
 	CONTROL_FOLLOW_REMOVE = 111,
 	CONTROL_FOLLOW_RESUME = 112,
 	CONTROL_FOLLOW_RESULT = 113,   /* a failed commit or the fault in `follow`, at `version` */
@@ -242,6 +243,7 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 #define CONTROL_GUARD_FEATURE "a rollback on failure"
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
 #define CONTROL_SLOT_DATA_FEATURE "moving or backing up volumes"
+#define CONTROL_PASSWORD_FEATURE "changing the password of the backup repository"
 #define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
 #define CONTROL_FROM_FEATURE "restoring another service's snapshot"
 #define CONTROL_KEPT_FEATURE "restoring a kept volume"
@@ -271,6 +273,7 @@ int control_slot_backup(struct control *c, const struct control_request *r, stru
 int control_slot_cancel(struct control *c, const struct control_request *r, struct err *e);
 int control_volume_results(struct control *c, const struct control_request *r, struct err *e);
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e);
+int control_repository_password(struct control *c, const struct control_request *r, struct err *e);
 int control_repository_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_repository_result(struct control *c, const struct control_request *r, struct err *e);
 int control_node_update(struct control *c, const struct control_request *r, struct err *e);

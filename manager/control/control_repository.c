@@ -7,13 +7,46 @@
 #include "base/str.h"
 #include "manager/control/control.h"
 #include "manager/rules/maintenance.h"
+#include "manager/rules/repository_keys.h"
 #include "model/swarm/image_backup.h"
+
+/*
+ * Fills the zeroed `ret` with the key records of the repository `given`. `old` is the stored object
+ * if that is the same repository, and otherwise NULL.
+ */
+static void keys_merge(struct control *c, const struct swarm_repository *old,
+		       const struct swarm_repository *given, struct swarm_repository *ret)
+{
+	const struct strs *lists[] = {&given->keys.superseded, old ? &old->keys.superseded : NULL};
+	bool changed = old && !repository_has_state_key(old, &given->state_key);
+
+	if (control_feature_check(c->view, FEATURE_BACKUP_KEYS, "", NULL) < 0) {
+		if (changed)
+			strs_add(&c->answer->warnings,
+				 "a manager runs an older version of Shoal, so the nodes' earlier "
+				 "key stays in the repository; remove it with `restic key remove`");
+		return;
+	}
+	LIST_EACH (key, &given->keys.user)
+		strmap_set(&ret->keys.user, key->key, key->value);
+	for (size_t i = 0; i < ARRAY_LEN(lists) && lists[i]; i++)
+		STRS_EACH (id, lists[i])
+			if (!restic_key_id_find(&ret->keys.superseded, id))
+				strs_add(&ret->keys.superseded, id);
+	ret->state_key = given->state_key; /* borrowed */
+	if (old)
+		repository_state_keys_inherit(ret, old);
+	ret->state_key = (struct bytes){0};
+	if (changed || ret->keys.superseded.n)
+		(void)control_feature_need(c, FEATURE_BACKUP_KEYS, "", NULL);
+}
 
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct swarm_repository *old = store_repository(c->view), *given = r->repository;
 	struct swarm_repository next = {
 		.o = {.kind = KIND_REPOSITORY, .id = (char *)(uintptr_t)REPOSITORY_ID}};
+	struct swarm_repository merged = {0};
 
 	if (!given || !str_is_set(given->repository.id) || given->state_key.n != SEAL_KEY_LEN)
 		return err_set(e, -EINVAL, "the request lacks the repository's ID or keys");
@@ -24,6 +57,10 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 		next = *old; /* shallow copies */
 	next.repository = given->repository;
 	next.state_key = given->state_key;
+	keys_merge(c, old && str_same(old->repository.id, given->repository.id) ? old : NULL, given,
+		   &merged);
+	next.keys = merged.keys;
+	next.earlier_state_keys = merged.earlier_state_keys;
 	/* Without the results of earlier runs, the leader backs up the state at once. */
 	next.state = next.prune = (struct repository_run){0};
 	if (old && !str_same(old->repository.id, given->repository.id))
@@ -40,8 +77,31 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 		changes_update(c->out, &old->o, object_clone(&next.o), c->now_ns);
 	else
 		changes_create(c->out, object_clone(&next.o));
+	table_done(&swarm_repository_table, &merged);
 	str_set(&c->answer->id, given->repository.id);
 	return 0;
+}
+
+/* The request's earlier state key is that of the password which the user has given as the old. */
+int control_repository_password(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct swarm_repository *old = store_repository(c->view);
+	struct swarm_repository given;
+
+	if (!old)
+		return err_set(e, -ENOENT, REPOSITORY_MISSING);
+	if (!r->repository || !str_same(old->repository.id, r->repository->repository.id) ||
+	    !repository_knows_state_key(r->repository, &old->state_key))
+		return err_set(e, -EEXIST,
+			       "another request has just changed the repository or its password; "
+			       "`restic key list` shows the keys that this one has added");
+	if (control_feature_check(c->view, FEATURE_BACKUP_KEYS, CONTROL_PASSWORD_FEATURE, e) < 0)
+		return e->code;
+	given = *r->repository; /* shallow copies */
+	given.repository = old->repository;
+	given.repository.password = r->repository->repository.password;
+	given.repository.key = r->repository->repository.key;
+	return control_repository_set(c, &(struct control_request){.repository = &given}, e);
 }
 
 int control_repository_remove(struct control *c, const struct control_request *r, struct err *e)
@@ -80,6 +140,12 @@ int control_repository_result(struct control *c, const struct control_request *r
 	if (r->repository->images && !r->repository->state.error) {
 		table_free(&image_backups_table, next->images);
 		next->images = table_dup(&image_backups_table, r->repository->images);
+	}
+	/* An older leader would keep these when it gets another password. */
+	if (r->repository->keys.checked &&
+	    control_feature_check(c->view, FEATURE_BACKUP_KEYS, "", NULL) == 0) {
+		table_done(&repository_keys_table, &next->keys);
+		table_copy(&repository_keys_table, &next->keys, &r->repository->keys);
 	}
 	if (r->repository->pruned)
 		next->pruned = r->repository->pruned;

@@ -154,6 +154,13 @@ static const struct {
 				       "remove them sooner, an admin changes " BACKUP_KEEP_LABEL
 				       ", if only from 5 to last=5.",
 				       false},
+	[PROBLEM_REPOSITORY_KEY_CHANGED] =
+		{"repository-key-changed",
+		 "Delete any damaged file in the repository's directory keys. Then run `shoal "
+		 "backup "
+		 "enable` with the current password. If that no longer opens the repository, run "
+		 "`shoal backup password` with it as the old and the new one.",
+		 false},
 	[PROBLEM_SNAPSHOT_POSTDATED] =
 		{"snapshot-postdated",
 		 "Correct the nodes' clocks. Then remove the snapshots with future dates in `shoal "

@@ -282,6 +282,24 @@ static void postdated_check(const struct swarm_repository *r, int64_t now_ns,
 	problem_report(sink, &draft, "A snapshot is dated in the future");
 }
 
+static void keys_check(const struct swarm_repository *r, const struct problem_sink *sink)
+{
+	auto_free char *message = NULL;
+	struct problem_draft draft = {.code = PROBLEM_REPOSITORY_KEY_CHANGED, .critical = true};
+
+	if (r->keys.fault) {
+		draft.message = message = xasprintf("In the repository, %s.", r->keys.fault);
+		problem_report(sink, &draft, "The backup password may no longer rebuild the swarm");
+	} else if (r->keys.error && !r->state.error) {
+		draft = (struct problem_draft){.code = PROBLEM_REPOSITORY_FAILING,
+					       .key = "keys",
+					       .message = r->keys.error};
+		problem_report(sink, &draft, "%s",
+			       r->keys.superseded.n ? "The keys of an old password were not removed"
+						    : "The repository's keys were not checked");
+	}
+}
+
 void repository_problems(const struct store *s, int64_t now_ns, const struct problem_sink *sink)
 {
 	const struct swarm_repository *r = store_repository(s);
@@ -300,6 +318,7 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 		return;
 	}
 	postdated_check(r, now_ns, sink);
+	keys_check(r, sink);
 	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
 	if (!maintenance_is_postponed(r) || now_ns - MAX_OF(r->prune.succeeded, r->o.created) >
 						    LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC)

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "manager/rules/repository_keys.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -42,6 +43,11 @@ int64_t maintenance_state_due(const struct store *s, int64_t now_ns)
 	if (run->ended > now_ns || maintenance_state_is_pending(s))
 		return 0;
 	return run->ended + (run->error ? RETRY_NS : PERIOD_NS);
+}
+
+bool maintenance_keys_are_due(const struct swarm_repository *r)
+{
+	return r->keys.checked && !r->keys.error && repository_keys_are_removable(r);
 }
 
 bool maintenance_retention(const struct service *svc, struct retention *ret)
@@ -114,6 +120,8 @@ static int64_t forget_time(const struct store *s, int64_t now_ns, struct strs *r
 
 int64_t maintenance_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots)
 {
+	if (maintenance_keys_are_due(store_repository(s))) /* both need the exclusive lock */
+		return INT64_MAX;
 	return maintenance_repository_is_busy(s) ? INT64_MAX
 						 : forget_time(s, now_ns, ret_snapshots);
 }

@@ -18,6 +18,8 @@
 /* Returns whether a slot's backup is newer than the latest attempt to back up the state. */
 bool maintenance_state_is_pending(const struct store *s);
 int64_t maintenance_state_due(const struct store *s, int64_t now_ns);
+/* Returns whether superseded keys await their first removal, which precedes retention. */
+bool maintenance_keys_are_due(const struct swarm_repository *r);
 /*
  * Returns when snapshots are to be forgotten, or INT64_MAX while a slot uses the repository. Adds
  * the IDs of the snapshots that slots with a retention have saved since the last time.

@@ -58,6 +58,17 @@ static const struct field rebuild_gap_fields[] = {
 #undef T
 TABLE_DEFINE(rebuild_gap, rebuild_gap_fields, TABLE_REST(rebuild_gap));
 
+#define T struct repository_keys
+static const struct field repository_keys_fields[] = {
+	FIELD_STRMAP(T, 1, user, NULL, 0),
+	FIELD_STRS(T, 2, superseded, "Superseded", FIELD_OMIT),
+	FIELD_BOOL(T, 3, checked, NULL, 0),
+	FIELD_STR(T, 4, fault, "Fault", FIELD_OMIT),
+	FIELD_STR(T, 5, error, "Error", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(repository_keys, repository_keys_fields, TABLE_REST(repository_keys));
+
 #define T struct swarm_repository
 static const struct field swarm_repository_fields[] = {
 	OBJECT_FIELDS(T),
@@ -73,6 +84,8 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_STR(T, 17, highest_dated, NULL, 0),
 	FIELD_I64(T, 18, highest_date, NULL, 0), /* not a time that follows the swarm's clock */
 	FIELD_PTR(T, 19, images, "Images", FIELD_OMIT, image_backups),
+	FIELD_OBJ(T, 20, keys, NULL, 0, repository_keys),
+	FIELD_BYTES(T, 21, earlier_state_keys, NULL, FIELD_SECRET),
 };
 #undef T
 TABLE_DEFINE(swarm_repository, swarm_repository_fields, TABLE_REST(swarm_repository));

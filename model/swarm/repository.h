@@ -63,6 +63,21 @@ struct rebuild_gap {
 };
 extern const struct table rebuild_gap_table;
 
+/* restic's keys, by their IDs, which may be abbreviated. See manager/rules/repository_keys.h. */
+struct repository_keys {
+	/*
+	 * The user's key, with its restic_key_digest() or "". If an earlier release has enabled
+	 * backups, these are all keys that may be the user's.
+	 */
+	struct strmap user;
+	struct strs superseded; /* those that the leader is to remove */
+	bool checked;           /* the leader has checked them since the password was set */
+	char *fault;            /* why the password may no longer rebuild the swarm */
+	char *error;            /* why they could not be checked or removed */
+	struct table_rest *rest;
+};
+extern const struct table repository_keys_table;
+
 /* KIND_REPOSITORY */
 struct swarm_repository {
 	struct object o;
@@ -79,6 +94,8 @@ struct swarm_repository {
 	char *highest_dated;
 	int64_t highest_date;
 	struct image_backups *images; /* see image_backup.h; NULL if it has never needed any */
+	struct repository_keys keys;
+	struct bytes earlier_state_keys; /* of earlier passwords, concatenated, newest first */
 	struct table_rest *rest;
 };
 extern const struct table swarm_repository_table;

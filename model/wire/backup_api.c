@@ -17,11 +17,20 @@ static const struct field repository_access_fields[] = {
 #undef T
 TABLE_DEFINE(repository_access, repository_access_fields);
 
+#define T struct password_change
+static const struct field password_change_fields[] = {
+	FIELD_BYTES(T, 0, password, "Password", 0),
+	FIELD_BYTES(T, 0, new_password, "NewPassword", 0),
+};
+#undef T
+TABLE_DEFINE(password_change, password_change_fields);
+
 #define T struct repository_view
 static const struct field repository_view_fields[] = {
 	FIELD_OBJ(T, 0, r.repository, "Repository", 0, repository),
 	FIELD_OBJ(T, 0, r.state, "SwarmState", 0, repository_run),
 	FIELD_BOOL(T, 0, state_pending, "SwarmStatePending", 0),
+	FIELD_OBJ(T, 0, r.keys, "Keys", 0, repository_keys),
 	FIELD_OBJ(T, 0, r.prune, "Prune", 0, repository_run),
 	FIELD_TIME(T, 0, r.pruned, "PrunedAt", FIELD_OMIT),
 	FIELD_PTR(T, 0, r.images, "Images", FIELD_OMIT, image_backups),

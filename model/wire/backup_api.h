@@ -16,6 +16,12 @@ struct repository_access {
 };
 extern const struct table repository_access_table;
 
+/* The body of POST /backup/password. Both are the contents of a password file, and secret. */
+struct password_change {
+	struct bytes password, new_password;
+};
+extern const struct table password_change_table;
+
 struct repository_view {
 	struct swarm_repository r;
 	bool state_pending; /* the swarm's state, or an image that it needs, is about to be backed

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "node/leader/image_follower.h"
+#include "node/leader/repository_keys.h"
 #include "node/leader/repository_maintenance.h"
 #include "node/leader/retention_delays.h"
 #include "node/leader/stack_expirer.h"
@@ -17,6 +18,7 @@ struct leader_duties {
 	struct image_follower *images;
 	struct stack_poller *poller;
 	struct retention_delays *delays;
+	struct key_duty *keys;
 	struct repository_maintenance *maintenance;
 };
 
@@ -29,6 +31,7 @@ struct leader_duties *leader_duties_start(struct manager *m, struct engine *engi
 	d->images = image_follower_start(m, engine);
 	d->poller = stack_poller_start(m, engine);
 	d->delays = retention_delays_start(m, engine);
+	d->keys = key_duty_start(m, engine);
 	d->maintenance = repository_maintenance_start(m, engine);
 	return d;
 }
@@ -38,6 +41,7 @@ void leader_duties_stop(struct leader_duties *d)
 	if (!d)
 		return;
 	repository_maintenance_stop(d->maintenance);
+	key_duty_stop(d->keys);
 	retention_delays_stop(d->delays);
 	stack_poller_stop(d->poller);
 	image_follower_stop(d->images);

@@ -19,6 +19,7 @@
 #include "manager/rules/forget_plan.h"
 #include "manager/rules/image_backups.h"
 #include "node/leader/image_saver.h"
+#include "node/leader/repository_keys.h"
 
 #define CHECK_MS 250 /* after a change of the store */
 
@@ -43,6 +44,7 @@ struct maintenance_job {
 	char *sequence;        /* the argument with the next snapshot's number */
 
 	struct restic *restic;
+	struct key_check *key_check; /* runs beside a backup of the state */
 	struct manager_call *call;
 };
 
@@ -68,6 +70,7 @@ static void job_drop(struct maintenance_job *j)
 {
 	if (j->maintenance)
 		TAKE_PTR(j->maintenance)->job = NULL;
+	key_check_cancel(TAKE_PTR(j->key_check));
 	if (j->restic) {
 		engine_restic_cancel(j->restic);
 		return;
@@ -81,6 +84,7 @@ static void job_drop(struct maintenance_job *j)
 		strs_done(args);
 	free(j->commands.v);
 	free(j->run->error);
+	table_done(&repository_keys_table, &j->result.keys);
 	free(j->result.highest_dated);
 	free(j->sequence);
 	strs_done(&j->snapshots);
@@ -106,13 +110,32 @@ static void job_recorded(void *arg, int status, const struct control_answer *ans
 	job_drop(j);
 }
 
+/* Sends the result, once both the commands and the key check have ended. */
+static void job_send(struct maintenance_job *j)
+{
+	const struct control_request r = {
+		.op = CONTROL_REPOSITORY_RESULT, .version = j->version, .repository = &j->result};
+	struct manager_call *call = NULL;
+
+	if (j->run->ended && !j->key_check)
+		call = manager_control(j->maintenance->manager, &r, job_recorded, j);
+	if (call)
+		j->call = call;
+}
+
+static void job_keys_checked(void *arg, const struct repository_keys *keys)
+{
+	struct maintenance_job *j = arg;
+
+	j->key_check = NULL;
+	table_copy(&repository_keys_table, &j->result.keys, keys);
+	job_send(j);
+}
+
 /* `error` is NULL after a success. */
 static void job_record(struct maintenance_job *j, const char *error)
 {
 	struct manager *m = j->maintenance->manager;
-	const struct control_request r = {
-		.op = CONTROL_REPOSITORY_RESULT, .version = j->version, .repository = &j->result};
-	struct manager_call *call;
 
 	if (error)
 		log_error("cannot %s: %s",
@@ -121,9 +144,7 @@ static void job_record(struct maintenance_job *j, const char *error)
 			  error);
 	j->run->ended = j->run->code_ended = manager_now_ns(m);
 	j->run->error = xstrdup(error);
-	call = manager_control(m, &r, job_recorded, j);
-	if (call)
-		j->call = call;
+	job_send(j);
 }
 
 static struct strs *job_add(struct maintenance_job *j, const char *name)
@@ -315,6 +336,10 @@ static void job_advance(struct maintenance_job *j)
 		*LIST_ADD(&j->commands.v[j->next]) = NULL;
 		command.args = (const char *const *)j->commands.v[j->next++].v;
 		j->restic = engine_restic_run(mt->engine, &command);
+		if (j->listing && j->run == &j->result.state)
+			j->key_check = key_check_start(mt->engine,
+						       store_repository(manager_store(mt->manager)),
+						       job_keys_checked, j);
 		return;
 	}
 	more = j->saving.pull(j->saving.data, &piece);
@@ -378,7 +403,7 @@ static void maintenance_fire(struct world_timer *t)
 	if (!mt->job && !image_saver_step(mt->saver) &&
 	    store_repository_is_writable(manager_store(m)))
 		maintenance_choose(mt, manager_store(m), manager_now_ns(m));
-	else if (mt->job && !mt->job->restic && !mt->job->evaluating && !mt->job->call)
+	else if (mt->job && !mt->job->restic && !mt->job->evaluating && !mt->job->run->ended)
 		job_advance(mt->job);
 }
 

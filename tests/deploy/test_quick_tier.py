@@ -63,6 +63,8 @@ FEATURES = {
                           "test_a_restore_brings_the_data_back_and_keeps_what_it_replaces",
     "backups of images": "cluster/test_backup_images.py::test_a_rebuild_runs_an_image_that_only_a_worker_had",
     "staging copies": "cluster/test_backup_restore_from.py::test_a_staging_copy_gets_the_data_under_its_own_names",
+    "the backup password": "cluster/test_backup_password.py::"
+                           "test_a_change_leaves_only_the_new_keys_and_those_of_other_people",
     "recovery": "cluster/test_recovery.py::test_one_manager_of_three_goes_on_and_the_lost_come_back",
     "reconciliation": "cluster/test_reconcile.py::test_tasks_are_replaced_after_their_records_and_containers_are_lost",
     "service history": "host/test_service_history.py::test_a_service_returns_to_a_version_at_its_current_scale",

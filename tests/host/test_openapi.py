@@ -89,6 +89,8 @@ def call_backup_routes(call, swarm, directory):
     call("BackupInspect", 404)
     call("BackupEnable", 400, body={**access, "Password": "eA=="})
     call("BackupEnable", 200, body=access)
+    call("BackupPassword", 400, body={"Password": "eA==", "NewPassword": "eQ=="})
+    call("BackupPassword", 200, body={"Password": access["Password"], "NewPassword": access["Password"]})
     swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "kept", "--stop-grace-period=0s",
                  "--label", "shoal.placement.sticky=true", "--mount", "src=kept,dst=/m", IMAGE, "sleep", "1000")
     wait_for("the task runs", lambda: "Running" in swarm.docker("service", "ps", "--format={{.CurrentState}}", "kept"))

@@ -72,7 +72,7 @@ TABLE = [
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
         PUT /quotas/{name}, DELETE /quotas/{name},
         GET /backup, PUT /backup, DELETE /backup, POST /backup/check, POST /backup/rebuild,
-        POST /backup/rehearse,
+        POST /backup/rehearse, POST /backup/password,
         GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook, POST /proxy, DELETE /proxy,
         GET /oidc/rules, GET /oidc/rules/{id}, PUT /oidc/rules/{id}, DELETE /oidc/rules/{id},
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,

@@ -16,7 +16,9 @@
 
 #define LIMIT_IMAGE_BACKUPS 256u /* images from no registry that a state's backup includes */
 #define LIMIT_IMAGE_BACKUP_DELAY_S \
-	60 /* after a deployment or a first failure, until one is saved */
+	60                           /* after a deployment or a first failure, until one is saved */
+#define LIMIT_EARLIER_STATE_KEYS 32u /* of earlier passwords, that a saved state contains */
+#define LIMIT_STATE_KEY_SEARCH 32u   /* other states that a rebuild reads to find an earlier key */
 
 #define LIMIT_FORGET_IDS 500u       /* snapshots that one `restic forget` removes */
 #define LIMIT_DATE_TOLERANCE_S 30   /* retention ignores a smaller step of a clock */

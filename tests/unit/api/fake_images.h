@@ -265,3 +265,8 @@ void engine_volumes_measure(struct engine *e, engine_volumes_got done, void *arg
 
 	done(arg, E.status, &all, fake_failure());
 }
+
+void engine_copies_size(struct engine *e, engine_copies_sized done, void *arg)
+{
+	done(arg, E.status, &(struct copies_size){0}, fake_failure());
+}

@@ -1,0 +1,248 @@
+/*
+ * Prepares the repository's keys for a password, and serves the request that changes it. See
+ * keys.h.
+ */
+#include "api/backup/keys.h"
+
+#include "api/backup/access.h"
+#include "api/error.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/swarm/repository.h"
+#include "base/str.h"
+#include "manager/rules/repository_keys.h"
+#include "model/value/restic_password.h"
+
+/* ---- Commands ---- */
+
+/* Lists the keys, and so finds one that `password` opens. restic tries the key `hint` first. */
+static void keys_list(struct backup_request *b, struct bytes password, const char *hint,
+		      int expected, backup_step *next)
+{
+	struct repository repository = b->access.repository; /* shallow copy */
+
+	repository.password = password;
+	repository.key = (char *)(uintptr_t)hint;
+	backup_command(
+		b,
+		&(struct restic_command){.repository = &repository,
+					 .args = (const char *[]){"key", "list", "--json", NULL},
+					 .output_max = LIMIT_REPOSITORY_ACCESS},
+		expected, next);
+}
+
+/* Parses that listing, and returns the ID of the key that has opened it. For NULL, it responds. */
+static const char *keys_read(struct backup_request *b, struct restic_keys *ret)
+{
+	if (restic_keys_parse(buf_text(&b->output), b->output.len, ret, &b->r->err) == 0)
+		return ret->v[ret->current].id;
+	api_reply_error(b->r, &b->r->err);
+	return NULL;
+}
+
+static void key_add(struct backup_request *b, struct bytes password, const char *user,
+		    struct bytes new_password, int expected, backup_step *next)
+{
+	const char *args[] = {
+		"key", "add", "--user", user, "--new-password-file", RESTIC_NEW_PASSWORD_FILE,
+		NULL};
+
+	backup_command(b,
+		       &(struct restic_command){
+			       .args = args, .password = password, .new_password = new_password},
+		       expected, next);
+}
+
+/* ---- Superseded keys ---- */
+
+static bool key_is_identified(const struct backup_request *b, const char *id)
+{
+	return restic_key_id_same(id, b->access.repository.key) ||
+	       restic_key_id_same(id, b->access.keys.user.v[0].key) ||
+	       restic_key_id_find(&b->access.keys.superseded, id);
+}
+
+static void superseded_tried(struct backup_request *b);
+
+/* Tries each former password on each key, because one password can have several. */
+static void superseded_search(struct backup_request *b)
+{
+	for (; b->former_at < b->n_former; b->former_at++, b->key_at = 0)
+		for (; b->key_at < b->keys.n; b->key_at++)
+			if (!key_is_identified(b, b->keys.v[b->key_at].id)) {
+				keys_list(b, b->former[b->former_at], b->keys.v[b->key_at++].id,
+					  -EKEYREJECTED, superseded_tried);
+				return;
+			}
+	b->then(b);
+}
+
+static void superseded_tried(struct backup_request *b)
+{
+	CLEANUP(restic_keys_done) struct restic_keys list = {0};
+	const char *id = NULL;
+
+	if (b->status < 0) /* restic has tried all keys */
+		b->key_at = b->keys.n;
+	else if (!(id = keys_read(b, &list)))
+		return;
+	if (id && !key_is_identified(b, id))
+		strs_add(&b->access.keys.superseded, id);
+	superseded_search(b);
+}
+
+/* ---- The keys of the new password ---- */
+
+static void nodes_key_listed(struct backup_request *b);
+
+static void nodes_key_added(struct backup_request *b)
+{
+	keys_list(b, b->access.repository.password, NULL, 0, nodes_key_listed);
+}
+
+static void nodes_key_listed(struct backup_request *b)
+{
+	const char *id;
+
+	if (b->status < 0) {
+		key_add(b, b->password, RESTIC_KEY_USER_NODES, b->access.repository.password, 0,
+			nodes_key_added);
+	} else if ((id = keys_read(b, &b->keys))) {
+		str_set(&b->access.repository.key, id);
+		b->former_at = 0;
+		superseded_search(b);
+	}
+}
+
+static void user_key_listed(struct backup_request *b);
+static void user_key_added(struct backup_request *b);
+
+/* Adds the user's key with the next password that may open the repository. */
+static void user_key_add(struct backup_request *b)
+{
+	bool last = b->former_at == b->n_former;
+	struct bytes password = last ? b->access.repository.password : b->former[b->former_at++];
+
+	key_add(b, password, "admin", b->password, last ? 0 : -EKEYREJECTED, user_key_added);
+}
+
+static void user_key_added(struct backup_request *b)
+{
+	if (b->status < 0)
+		user_key_add(b);
+	else
+		keys_list(b, b->password, NULL, 0, user_key_listed);
+}
+
+static void user_key_listed(struct backup_request *b)
+{
+	const char *id;
+
+	if (b->status < 0) {
+		user_key_add(b);
+	} else if ((id = keys_read(b, &b->keys))) {
+		strmap_set(&b->access.keys.user, id, "");
+		keys_list(b, b->access.repository.password, NULL, -EKEYREJECTED, nodes_key_listed);
+	}
+}
+
+/*
+ * Adds the user's key for b->password and the nodes' key for b->access, unless they exist, and
+ * records their IDs in b->access. It records as superseded all other keys that a former password
+ * opens.
+ */
+static void keys_prepare(struct backup_request *b, backup_step *then)
+{
+	b->then = then;
+	keys_list(b, b->password, NULL, -EKEYREJECTED, user_key_listed);
+}
+
+/* ---- Enabling ---- */
+
+static void enable_send(struct backup_request *b)
+{
+	backup_access_submit(b, CONTROL_REPOSITORY_SET);
+}
+
+/* Another password supersedes only the nodes' key. The earlier one may be a colleague's. */
+void backup_keys_enable(struct backup_request *b)
+{
+	const struct bytes *nodes = &b->stored.repository.password;
+
+	if (str_same(b->stored.repository.id, b->access.repository.id) &&
+	    !repository_has_state_key(&b->stored, &b->access.state_key))
+		b->former[b->n_former++] =
+			(struct bytes){secret_copy(nodes->p, nodes->n), nodes->n};
+	keys_prepare(b, enable_send);
+}
+
+/* ---- Changing the password ---- */
+
+static void password_send(struct backup_request *b)
+{
+	backup_access_submit(b, CONTROL_REPOSITORY_PASSWORD);
+}
+
+/*
+ * Checks the old password against the store, since the repository may have lost its key. If the
+ * swarm has the new one already, the request repeats a change. It runs on the thread pool.
+ */
+static void passwords_derive(struct backup_request *b)
+{
+	struct swarm_repository old = {.repository.id = xstrdup(b->access.repository.id)};
+	struct err *e = &b->r->err;
+
+	if (backup_access_derive(&b->former[0], &old, e) == 0 &&
+	    backup_access_derive(&b->password, &b->access, e) == 0 &&
+	    !repository_has_state_key(&b->stored, &old.state_key) &&
+	    !(repository_has_state_key(&b->stored, &b->access.state_key) &&
+	      repository_knows_state_key(&b->stored, &old.state_key)))
+		(void)err_set(e, -EINVAL,
+			      "the old password is not the one that the swarm uses; if it was "
+			      "changed with restic, first run `shoal backup enable` with it");
+	b->former[1] = old.repository.password;
+	old.repository.password = (struct bytes){0};
+	/* With the same password, the request only replaces missing keys. */
+	b->n_former = repository_has_state_key(&old, &b->access.state_key) ? 0 : 2;
+	repository_state_keys_inherit(&b->access, &old);
+	table_done(&swarm_repository_table, &old);
+}
+
+static void passwords_derived(struct backup_request *b)
+{
+	keys_prepare(b, password_send);
+}
+
+static int passwords_read(struct backup_request *b, struct err *e)
+{
+	struct password_change body = {0};
+	int rc = backup_body_read(b, &password_change_table, &body,
+				  "Password and NewPassword in base64", e);
+
+	b->former[0] = restic_password_decode(&body.password);
+	b->password = restic_password_decode(&body.new_password);
+	table_done(&password_change_table, &body);
+	if (rc == 0 && (!b->former[0].n || !b->password.n))
+		return err_set(e, -EINVAL, "the %s password is empty",
+			       b->password.n ? "old" : "new");
+	return rc;
+}
+
+static void password_ready(struct api_req *r, struct manager *m)
+{
+	struct backup_request *b = backup_request_new(r, m);
+
+	if (!b)
+		return;
+	table_copy(&swarm_repository_table, &b->stored, store_repository(manager_store(m)));
+	if (passwords_read(b, &r->err) < 0 ||
+	    control_feature_check(manager_store(m), FEATURE_BACKUP_KEYS, CONTROL_PASSWORD_FEATURE,
+				  &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		backup_work(b, passwords_derive, passwords_derived);
+}
+
+void backup_password_handler(struct api_req *r)
+{
+	api_manager_barrier(r, password_ready);
+}

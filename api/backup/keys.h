@@ -1,0 +1,14 @@
+/*
+ * The part of `backup enable` and `backup password` that prepares the repository's keys.
+ *
+ * It only adds keys. The leader removes the superseded ones later; see
+ * node/leader/repository_keys.h.
+ */
+#pragma once
+
+#include "api/backup/request.h"
+
+/* Completes PUT /backup, once b->access is open and b->stored is set. */
+void backup_keys_enable(struct backup_request *b);
+/* The handler of POST /backup/password. */
+void backup_password_handler(struct api_req *r);
