@@ -6,6 +6,7 @@
 #include "api/error.h"
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/repository.h"
+#include "base/str.h"
 #include "manager/rules/repository_keys.h"
 #include "model/wire/backup.h"
 
@@ -73,7 +74,7 @@ static const struct restic_snapshot *other_next(const struct backup_request *b)
 	for (size_t i = b->snapshots.n; b->states_read < LIMIT_STATE_KEY_SEARCH && i-- > 0;) {
 		const struct restic_snapshot *s = &b->snapshots.v[i];
 
-		if (s->is_state && strcmp(s->id, b->report.state->id) != 0 &&
+		if (s->is_state && !str_same(s->id, b->report.state->id) &&
 		    skipped++ == b->states_read)
 			return s;
 	}
