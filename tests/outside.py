@@ -177,15 +177,16 @@ def debian_13_libraries(*packages):
     return _debian_13_root(*packages, dependencies=True) / f"usr/lib/{os.uname().machine}-linux-gnu"
 
 
-def haproxy_root():
-    """Returns a directory with the packages of Debian 13's HAProxy, for `deploy/release --haproxy`."""
+def programs_root():
+    """Returns a directory with the packages of Debian 13's HAProxy and restic, for `deploy/release --programs`."""
     def install(directory):
-        _run(TOP / "deploy/sysroot", "--haproxy", _run("dpkg", "--print-architecture").strip(), directory)
+        _run(TOP / "deploy/sysroot", "--programs", _run("dpkg", "--print-architecture").strip(), directory)
         shutil.rmtree(directory / "apt")
-        _check_debian_version("haproxy", _run("dpkg-query", "--admindir", directory / "var/lib/dpkg", "--show",
-                                              "--showformat=${Version}", "haproxy"))
+        for package in ("haproxy", "restic"):
+            _check_debian_version(package, _run("dpkg-query", "--admindir", directory / "var/lib/dpkg", "--show",
+                                                "--showformat=${Version}", package))
 
-    return _cached(f"{_debian_13_name('haproxy')}-root", install)
+    return _cached(f"{_debian_13_name('haproxy', 'restic')}-root", install)
 
 
 def _haproxy_3():
@@ -204,7 +205,7 @@ def _haproxy_3():
         (directory / "haproxy").write_text(f'#!/bin/sh\nexec {command} "$@"\n')
         (directory / "haproxy").chmod(0o755)
 
-    root = haproxy_root()
+    root = programs_root()
     return _cached(f"{_debian_13_name('haproxy')}-glibc", install)
 
 

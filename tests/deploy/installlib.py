@@ -56,7 +56,8 @@ def run(*argv, **options):
 
 def release_tree(directory):
     """Returns the unpacked release of the current build."""
-    run(TOP / "deploy/release", "--build", BUILD, "--haproxy", outside.haproxy_root(), "--tree", "--out", directory)
+    run(TOP / "deploy/release", "--build", BUILD, "--programs", outside.programs_root(), "--tree",
+        "--out", directory)
     return next(directory.glob("shoal-*-linux-*"))
 
 

@@ -27,7 +27,7 @@ STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compos
 DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", f"{PROXY_LIB}/haproxy", "lib/rsync", "lib/ssh"}
 PLACEHOLDERS = {f"{PROXY_LIB}/{name}" for name in ("libjemalloc.so.2", "libm.so.6", "libopentracing-c-wrapper.so.0")}
 OWN_LIBRARIES = {"lib/libnft-preload.so", *PLACEHOLDERS}
-SIZE_MAX = 32_000_000
+SIZE_MAX = 38_000_000
 
 pytestmark = pytest.mark.skipif(not (BUILD / "release/launcher").exists() or not shutil.which("dpkg-query"),
                                 reason="needs Debian and a build without sanitizers")
@@ -55,7 +55,7 @@ def needing(marks):
 def tree(tmp_path_factory):
     """The unpacked release, at a path with the characters that separate the loader's search paths."""
     out = tmp_path_factory.mktemp("release") / "a b:c;d"
-    run(RELEASE, "--build", BUILD, "--haproxy", outside.haproxy_root(), "--tree", "--out", out)
+    run(RELEASE, "--build", BUILD, "--programs", outside.programs_root(), "--tree", "--out", out)
     found, = out.iterdir()
     return found
 
@@ -302,25 +302,45 @@ def test_no_placeholder_hides_a_function_of_another_library(tree):
 @pytest.mark.slow
 def test_a_haproxy_whose_libraries_lack_a_symbol_is_refused(tmp_path):
     root = tmp_path / "root"
-    shutil.copytree(outside.haproxy_root(), root, symlinks=True, copy_function=os.symlink)
+    shutil.copytree(outside.programs_root(), root, symlinks=True, copy_function=os.symlink)
     lua = next(root.glob("usr/lib/*/liblua5.4.so.0"))
     code = lua.read_bytes().replace(b"\0tanh\0", b"\0cbrt\0").replace(b"GLIBC_2.29", b"GLIBC_9.99")
     lua.unlink()
     lua.write_bytes(code)
-    done = attempt(RELEASE, "--build", BUILD, "--haproxy", root, "--tree", "--out", tmp_path / "out")
+    done = attempt(RELEASE, "--build", BUILD, "--programs", root, "--tree", "--out", tmp_path / "out")
     assert done.returncode == 1 and "cbrt" in done.stderr and "GLIBC_9.99 of libm.so.6" in done.stderr
     assert not list((tmp_path / "out").iterdir())
 
 
-@pytest.mark.parametrize("change, found", [(("Version: .*", "Version: 2.6.12-1"), "2.6.12-1"),
-                                           (("Architecture: .*", "Architecture: riscv64"), "none")])
-def test_an_older_or_foreign_haproxy_is_refused(tmp_path, change, found):
+def test_restic_is_0_18_or_later_and_listed_with_its_go_libraries(tree, packages):
+    version, = (p["VERSION"].partition("-")[0] for p in packages if p["PACKAGE"] == "restic")
+    assert run(tree / "libexec/restic", "version").startswith(f"restic {version} ")
+    assert tuple(map(int, version.split("."))) >= (0, 18)
+    assert "minio" in (tree / NOTICES / "restic/built-using.txt").read_text()
+
+
+@pytest.mark.slow
+def test_a_restic_that_needs_a_newer_glibc_is_refused(tmp_path):
+    root = tmp_path / "root"
+    shutil.copytree(outside.programs_root(), root, symlinks=True, copy_function=os.symlink)
+    code = (restic := root / "usr/bin/restic").read_bytes().replace(b"GLIBC_2.34", b"GLIBC_9.99")
+    restic.unlink()
+    restic.write_bytes(code)
+    done = attempt(RELEASE, "--build", BUILD, "--programs", root, "--tree", "--out", tmp_path / "out")
+    assert done.returncode == 1 and "cannot bundle restic" in done.stderr and "GLIBC_9.99" in done.stderr
+
+
+@pytest.mark.parametrize("change, needed, found", [
+    (("Version: .*", "Version: 2.6.12-1"), "haproxy 3.0", "2.6.12-1"),
+    ((r"Version: 0\..*", "Version: 0.14.0-1"), "restic 0.18", "0.14.0-1"),
+    (("Architecture: .*", "Architecture: riscv64"), "haproxy 3.0", "none")])
+def test_an_older_or_foreign_program_is_refused(tmp_path, change, needed, found):
     status = tmp_path / "root/var/lib/dpkg/status"
     status.parent.mkdir(parents=True)
-    status.write_text(re.sub(*change, run("dpkg-query", "--admindir", outside.haproxy_root() / "var/lib/dpkg",
-                                          "--status", "haproxy")))
-    done = attempt(RELEASE, "--build", BUILD, "--haproxy", tmp_path / "root", "--out", tmp_path / "out")
-    assert done.returncode == 1 and re.search(f"needs 3.0 or later for .*, and it has {found};", done.stderr)
+    status.write_text(re.sub(*change, run("dpkg-query", "--admindir", outside.programs_root() / "var/lib/dpkg",
+                                          "--status", "haproxy", "restic")))
+    done = attempt(RELEASE, "--build", BUILD, "--programs", tmp_path / "root", "--out", tmp_path / "out")
+    assert done.returncode == 1 and re.search(f"needs {needed} or later for .*, and it has {found};", done.stderr)
     assert not (tmp_path / "out").exists()
 
 
@@ -401,7 +421,7 @@ def test_wrong_options_write_nothing(tmp_path, options, message):
 @pytest.fixture(scope="module")
 def dist(tmp_path_factory):
     out = tmp_path_factory.mktemp("dist")
-    run(RELEASE, "--build", BUILD, "--out", out)  # On Debian 12, this downloads HAProxy.
+    run(RELEASE, "--build", BUILD, "--out", out)  # On Debian 12, this downloads HAProxy and restic.
     return out
 
 

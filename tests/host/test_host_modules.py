@@ -93,7 +93,7 @@ def shared(tmp_path_factory):
     root = tmp_path_factory.mktemp("system")
     if not (BUILD / "release").is_dir():
         pytest.skip("an instrumented build cannot be released")
-    subprocess.run([TOP / "deploy/release", "--build", BUILD, "--haproxy", outside.haproxy_root(), "--out", root,
+    subprocess.run([TOP / "deploy/release", "--build", BUILD, "--programs", outside.programs_root(), "--out", root,
                     "--tree"], check=True)
     with systemlib.running(root, next(root.glob("shoal-*/bin"))) as system:
         subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", system.path(MODULE),
