@@ -114,8 +114,14 @@ static void remaining_reply(struct backup_request *b)
 {
 	struct manager *m = api_manager(b->r);
 	const struct swarm_repository *stored = m ? store_repository(manager_store(m)) : NULL;
+	bool same = stored && str_same(stored->repository.id, b->access.repository.id);
 
-	if (stored && str_same(stored->repository.id, b->access.repository.id)) {
+	if (same && b->unreadable.code && !http_req_arg(b->r->http, "snapshot")) {
+		api_reply_fail(b->r, -EEXIST,
+			       "a slot's newest snapshot may be unreadable; to continue with the "
+			       "readable ones, add --snapshot %.8s: %s",
+			       str_or_empty(stored->rebuilt_from), err_text(&b->unreadable));
+	} else if (same) {
 		rebuild_describe(manager_store(m), &b->snapshots, false, &b->report);
 		rebuild_images_describe(b, manager_store(m));
 		rebuild_images_load(b, report_reply);
@@ -126,10 +132,7 @@ static void remaining_reply(struct backup_request *b)
 
 static void remaining_list(struct backup_request *b)
 {
-	if (http_req_arg(b->r->http, "snapshot"))
-		backup_list_readable(b, remaining_reply);
-	else
-		backup_list(b, remaining_reply);
+	backup_list_readable(b, remaining_reply);
 }
 
 static void remaining_ready(struct api_req *r, struct manager *m)

@@ -106,7 +106,8 @@ def test_an_unreadable_snapshot_is_named_and_no_older_one_is_chosen(swarm, db, r
         done = shoal(swarm, "m2", *rebuild, "--snapshot", state)
         assert done.returncode == 0 and named in done.stderr, done
         assert (volume_path(swarm, "m2", "db_data") / "value").read_text() == "monday"
-        assert named in fails(swarm, "m2", *rebuild)
+        error = fails(swarm, "m2", *rebuild)
+        assert named in error and f"add --snapshot {state[:8]}" in error
     finally:
         shoal(swarm, "m2", "swarm", "leave", "--force")
 
@@ -144,15 +145,20 @@ def test_retention_removes_snapshots_and_fails_if_that_is_refused(swarm, db, rep
 
 
 def test_a_damaged_cache_fails_no_backup(swarm, db, repository):
+    def spoil(pattern):
+        for path in cached(swarm, pattern):
+            path.write_bytes(bytes(path.stat().st_size))
+
     back_up(swarm, db, "first")
-    files = cached(swarm, "**/*")
-    assert {"index", "data", "snapshots", "version"} <= {part for path in files for part in path.parts}
-    for path in files:
-        path.write_bytes(bytes(path.stat().st_size))
-    db.back_up("second")
+    assert all(cached(swarm, pattern) for pattern in ("index/*/*", "data/*/*", "snapshots/*/*", "version"))
+    spoil("**/*")
+    back_up(swarm, db, "second")
+    late = ["index/*/*"]  # after the cache has been verified
+    with repository.answering("m1", "POST /locks/", lambda: late and spoil(late.pop())):
+        db.back_up("third")
     db.write("later")
     ok(swarm, "m1", "backup", "restore", "db")
-    assert db.read() == "second/second"
+    assert db.read() == "third/third"
     ok(swarm, "m1", "backup", "check", "--read-data")
 
 

@@ -175,6 +175,22 @@ static void test_the_cache_is_limited_and_only_for_one_repository(void **state)
 	assert_int_equal(count(big), 0);
 }
 
+static void test_only_the_damaged_files_of_the_cache_are_removed(void **state)
+{
+	auto_free char *indexes = xasprintf("restic/%s/index/*/*", id);
+	glob_t found = {0};
+
+	assert_ok(RUN(.args = ARGS("backup", "--stdin"), .input = BYTES("one")), &err);
+	assert_ok(RUN(.args = ARGS("backup", "--stdin"), .input = BYTES("two")), &err);
+	assert_int_equal(glob(in_dir(indexes), 0, NULL, &found), 0);
+	assert_true(found.gl_pathc > 1);
+	assert_int_equal(truncate(found.gl_pathv[0], 50), 0);
+	assert_ok(RUN(.args = ARGS("version")), &err);
+	assert_int_equal(access(found.gl_pathv[0], F_OK), -1);
+	assert_int_equal(count(indexes), found.gl_pathc - 1);
+	globfree(&found);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -183,6 +199,7 @@ int main(void)
 		TEST(test_a_live_lock_stays_and_is_waited_for),
 		TEST(test_the_lock_of_a_killed_daemon_is_removed_at_once),
 		TEST(test_the_cache_is_limited_and_only_for_one_repository),
+		TEST(test_only_the_damaged_files_of_the_cache_are_removed),
 	};
 
 	return is_privileged() ? RUN_TESTS_WITH(tests, setup, rig_teardown)
