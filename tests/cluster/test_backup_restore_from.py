@@ -96,7 +96,8 @@ def test_unclear_sources_and_shared_volumes_are_refused(swarm):
         assert "has no snapshot of" in fails(*restore, "single.1", f"--from={source}")
     assert "excludes" in fails(*restore, "single.1", "--from=ledger", "--kept=files.stale-20270102T062026Z")
     ok(swarm, "m1", "service", "scale", "ledger=0")
-    wait_for("a refusal", lambda: "ledger.1 uses the same volume" in fails(*restore, "sharer.1", "--from=ledger"), LONG_S)
+    wait_for("a refusal", lambda: "ledger.1 uses the same volume" in fails(*restore, "sharer.1", "--from=ledger"),
+             LONG_S)
     assert (volume_path(swarm, "m1", "ledger_data") / "value").read_text() == "saved" and not db.starts()
 
 
