@@ -47,6 +47,7 @@ static const struct route_parameters {
 	{"ServiceRestore", "dry-run", "slot, snapshot, kept, from, node", false},
 	{"SlotList", "", "service", false},
 	{"BackupSnapshotList", "", "service", false},
+	{"BackupEnable", "appendOnly", "", false},
 	{"BackupCheck", "readData", "", false},
 	{"BackupRebuild", "takeOver, dryRun",
 	 "snapshot, listenAddr, advertiseAddr, dataPathAddr, availability", false},

@@ -12,6 +12,7 @@
 static const char *const names[TIMER_COUNT] = {
 	[TIMER_ACME] = "acme",
 	[TIMER_AUTOSCALE] = "autoscale",
+	[TIMER_BACKUP_CHECK] = "backup-check",
 	[TIMER_BACKUP_COMMAND] = "backup-command",
 	[TIMER_CERT_CHECK] = "cert-check",
 	[TIMER_CLOCK_CONFIRM] = "clock-confirm",

@@ -16,6 +16,7 @@
 enum timer_id {
 	TIMER_ACME,           /* delay after the first failed order of a certificate */
 	TIMER_AUTOSCALE,      /* interval of the autoscaler's measurements and decisions */
+	TIMER_BACKUP_CHECK,   /* time between two checks of the backup repository */
 	TIMER_BACKUP_COMMAND, /* time that the command before a backup has */
 	TIMER_BOOT_WAIT,      /* wait for a manager at startup before tasks restart without one */
 	TIMER_CERT_CHECK,     /* interval of the check for certificate renewal */

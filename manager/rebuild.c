@@ -216,6 +216,10 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 		repository->rebuilt = old->rebuilt;
 	repository->o = old->o; /* borrowed for the copy */
 	repository->pruned = old->pruned;
+	if (repository_is_append_only(old))
+		*(repository->append_only = xmalloc(sizeof(bool))) = true;
+	repository->check.damage = xstrdup(old->check.damage);
+	repository->check.suspect = old->check.suspect;
 	changes_init(&out);
 	changes_update(&out, &old->o, object_clone(&repository->o), old->o.updated);
 	repository->o = (struct object){0};

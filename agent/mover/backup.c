@@ -39,9 +39,10 @@ struct backup {
 	struct buf listed;
 	int listing_status;
 	char history[2 * HISTORY_BYTES + 1];
-	char *parent;       /* NULL: restic reads every file */
-	bool parent_failed; /* restic has complained about it */
-	char *saved;        /* the new snapshot's ID, which is abbreviated at first */
+	char *parent;        /* NULL: restic reads every file */
+	bool parent_failed;  /* restic has complained about it */
+	bool parent_damaged; /* the repository has lost some of the parent's data */
+	char *saved;         /* the new snapshot's ID, which is abbreviated at first */
 };
 
 static void backup_end(struct backup *b)
@@ -105,8 +106,10 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 	bool complete = status == 0 && b->w.err.code != -ENODATA;
 
 	b->w.restic = NULL;
-	if (status == -EIO && !b->w.err.code && b->parent && b->parent_failed) {
-		str_set(&b->parent, NULL); /* it has been forgotten since the listing */
+	if (!b->w.err.code && b->parent &&
+	    (b->parent_damaged || (status == -EIO && b->parent_failed))) {
+		str_set(&b->parent, NULL); /* it is damaged, or was forgotten since the listing */
+		str_set(&b->saved, NULL);
 		backup_save(b);
 	} else if (complete && b->saved) {
 		b->w.err = ERR_INIT; /* it was too late to stop it */
@@ -154,6 +157,13 @@ static void backup_on_error_line(void *arg, const char *line)
 
 	if (b->parent && memmem(line, strlen(line), b->parent, SHORT_ID_LEN))
 		b->parent_failed = true;
+	/* After a repair of the index, the parent may refer to data that is gone. */
+	if (b->parent && (strstr(line, "the repository could be damaged") ||
+			  strstr(line, "not found in the repository index"))) {
+		b->parent_damaged = true;
+		engine_restic_cancel(b->w.restic);
+		return;
+	}
 	/* It does not count these as errors. */
 	if (strstr(line, "can not obtain extended attribute") || strstr(line, "exist, skipping"))
 		item = line;

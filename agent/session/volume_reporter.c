@@ -50,6 +50,7 @@ static struct sticky_volumes *volumes_digest(int status, const struct volumes *f
 		if (!sticky_volume_is_reported(v->name))
 			continue;
 		sticky_digest_add(&ret->names, v->name);
+		sticky_creation_add(ret, v->name, v->created_ns);
 		if (with_options)
 			sticky_digest_add(&ret->names, options);
 	}

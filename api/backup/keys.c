@@ -160,6 +160,9 @@ static void keys_prepare(struct backup_request *b, backup_step *then)
 
 static void enable_send(struct backup_request *b)
 {
+	if (http_req_arg(b->r->http, "appendOnly"))
+		*(b->access.append_only = xmalloc(sizeof(bool))) =
+			query_bool(b->r->query, "appendOnly", false);
 	backup_access_submit(b, CONTROL_REPOSITORY_SET);
 }
 

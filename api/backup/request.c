@@ -5,6 +5,7 @@
 
 #include "agent/engine/engine.h"
 #include "agent/engine/engine_restic_image.h"
+#include "api/backup/check_run.h"
 #include "api/error.h"
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
@@ -21,6 +22,10 @@ static void request_gone(struct api_req *r)
 		engine_restic_cancel(b->restic);
 	if (b->image_run)
 		engine_restic_image_cancel(b->image_run);
+	if (!b->check)
+		return;
+	check_run_cancel(TAKE_PTR(b->check));
+	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
 static void request_free(void *state)

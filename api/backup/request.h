@@ -42,6 +42,7 @@ struct backup_request {
 	int status;        /* of that command, if it is the error that was expected */
 	int expected;
 	struct restic *restic;
+	struct check_run *check;
 	backup_step *run, *next;
 	backup_step *then; /* what follows a series of steps */
 };

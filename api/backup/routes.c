@@ -4,6 +4,7 @@
 #include "api/backup/routes.h"
 
 #include "api/backup/access.h"
+#include "api/backup/check.h"
 #include "api/backup/foreign.h"
 #include "api/backup/keys.h"
 #include "api/backup/rebuild.h"
@@ -45,25 +46,6 @@ static void repository_inspect_ready(struct api_req *r, struct manager *m)
 static void repository_disable(struct api_req *r)
 {
 	api_control(r, &(struct control_request){.op = CONTROL_REPOSITORY_REMOVE}, 204, NULL);
-}
-
-static void check_passed(struct backup_request *b)
-{
-	api_reply_empty(b->r, 204);
-}
-
-static void repository_check_ready(struct api_req *r, struct manager *m)
-{
-	const char *args[] = {"check",
-			      query_bool(r->query, "readData", false) ? "--read-data" : NULL, NULL};
-	struct backup_request *b = backup_request_new(r, m);
-
-	if (b)
-		backup_command(b,
-			       &(struct restic_command){.args = args,
-							.background = true,
-							.lock_wait_ms = LIMIT_CHECK_LOCK_MS},
-			       0, check_passed);
 }
 
 /* ---- Snapshots ---- */
@@ -203,7 +185,7 @@ static const struct api_route routes[] = {
 	{"GET", "/backup", api_swarm_read, API_BODY_NONE, repository_inspect_ready},
 	{"PUT", "/backup", api_swarm_read, API_BODY_JSON, enable_ready},
 	{"DELETE", "/backup", repository_disable, API_BODY_NONE, NULL},
-	{"POST", "/backup/check", api_swarm_read, API_BODY_NONE, repository_check_ready},
+	{"POST", "/backup/check", api_swarm_read, API_BODY_NONE, backup_check_ready},
 	{"POST", "/backup/password", backup_password_handler, API_BODY_JSON, NULL},
 	{"POST", "/backup/rebuild", backup_rebuild_handler, API_BODY_JSON, NULL},
 	{"POST", "/backup/rehearse", backup_rebuild_handler, API_BODY_JSON, NULL},

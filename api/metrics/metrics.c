@@ -99,6 +99,7 @@ static void scrape_on_usage(void *arg, const struct engine_usage *usage)
 	container_metrics_collect(m->config.engine, usage, &r->containers, &r->interfaces);
 	proxy_metrics_collect(m->config.engine, &r->daemon, &r->routes);
 	slot_metrics_collect(m, &r->slots);
+	repository_metrics_write(m, &r->daemon);
 	r->swarm = swarm_metrics_new(m);
 	r->problems = problem_metrics_new(m);
 	r->omitted = usage->omitted;

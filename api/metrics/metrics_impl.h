@@ -45,6 +45,7 @@ void proxy_metrics_collect(struct engine *engine, struct buf *out, struct metric
 
 /* Initialises a table with a row for each slot that has a backup, a standby or an operation. */
 void slot_metrics_collect(const struct api_metrics *m, struct metric_table *ret);
+void repository_metrics_write(const struct api_metrics *m, struct buf *out);
 
 /* ---- task_events.c: counted while this manager leads ---- */
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "manager/manager.h"
+#include "manager/rules/repository_check.h"
 #include "model/swarm/slot_data.h"
 
 /* clang-format off */
@@ -32,12 +33,15 @@ static const struct metric slot_metrics[] = {
 };
 /* clang-format on */
 
-static void slot_row_fill(double *values, const struct slot_data *d, int64_t now_ns)
+static void slot_row_fill(double *values, const struct store *s, const struct slot_data *d,
+			  int64_t now_ns)
 {
 	const struct slot_operation *op = slot_operation_of(d);
 
 	if (d->backup) {
-		values[SLOT_BACKUP_TIME] = (double)d->backup->succeeded / NS_PER_SEC;
+		bool lost = repository_lacks_snapshot(store_repository(s), d->backup->snapshot);
+
+		values[SLOT_BACKUP_TIME] = lost ? 0 : (double)d->backup->succeeded / NS_PER_SEC;
 		values[SLOT_BACKUP_SIZE] = (double)d->backup->bytes;
 		values[SLOT_BACKUP_FAILED] = d->backup->error != NULL;
 	}
@@ -68,7 +72,23 @@ void slot_metrics_collect(const struct api_metrics *m, struct metric_table *ret)
 		metric_label_add(&labels, "service", d->service_name);
 		metric_label_add(&labels, "stack", d->stack);
 		metric_label_add(&labels, "slot", slot);
-		slot_row_fill(metric_table_add(ret, &labels), d,
+		slot_row_fill(metric_table_add(ret, &labels), manager_store(m->manager), d,
 			      world_wall_ns(manager_world(m->manager)));
 	}
+}
+
+void repository_metrics_write(const struct api_metrics *m, struct buf *out)
+{
+	const struct swarm_repository *r = m->manager && manager_is_leading(m->manager)
+						   ? store_repository(manager_store(m->manager))
+						   : NULL;
+
+	if (!r)
+		return;
+	metric_gauge(out, "shoal_backup_check_last_success_timestamp_seconds",
+		     "When a check of the backup repository last passed; 0 if none has.",
+		     (double)r->check.succeeded / NS_PER_SEC);
+	metric_gauge(out, "shoal_backup_repository_damaged",
+		     "Whether a check has found damage, and none has passed since.",
+		     r->check.damage != NULL);
 }

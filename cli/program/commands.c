@@ -148,7 +148,11 @@ static const struct flag restore_flags[] = {
 	{"repository", 0, FLAG_STRING, "restic repository (s3:..., sftp:..., rest:... or a path)"}, \
 	{"ssh-key", 0, FLAG_STRING, "File with the private key for an SFTP server"}
 /* clang-format on */
-static const struct flag backup_enable_flags[] = {REPOSITORY_FLAGS};
+static const struct flag backup_enable_flags[] = {
+	REPOSITORY_FLAGS,
+	{"append-only", 0, FLAG_BOOL,
+	 "Never remove snapshots; the same repository keeps this until --append-only=false"},
+};
 static const struct flag backup_password_flags[] = {
 	{"new-password-file", 0, FLAG_STRING, "File with the new password"},
 	{"password-file", 0, FLAG_STRING, "File with the password that the swarm uses now"}};

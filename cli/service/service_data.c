@@ -90,8 +90,9 @@ static const struct column data_columns[] = {
 #define PREDATES_STOP "the copy is older than the task's clean stop"
 
 /* Shows the most urgent error, and what it belongs to. `shoal status` lists them all. */
-static void error_cell(json_t *row, const struct slot_data *d)
+static void error_cell(json_t *row, const struct slot_view *v)
 {
+	const struct slot_data *d = &v->d;
 	const struct slot_standby *s = d->standby ? d->standby : &(struct slot_standby){0};
 	const struct slot_operation *op = d->operation ? d->operation : &(struct slot_operation){0};
 	auto_free char *late = xasprintf(PREDATES_STOP ": %s", str_or_empty(s->error));
@@ -100,6 +101,8 @@ static void error_cell(json_t *row, const struct slot_data *d)
 		{operation_kind_names[op->kind], slot_operation_of(d) ? op->waiting : NULL},
 		{"backup", d->backup && d->backup->running ? d->backup->waiting : NULL},
 		{"backup", d->backup ? d->backup->error : NULL},
+		{"backup", v->snapshot_missing ? "the latest snapshot has vanished" : NULL},
+		{"backup", v->damaged ? "the repository is damaged" : NULL},
 		{"standby", s->error && standby_predates_stop(s) ? late : s->error},
 		{"standby", s->obstacle},
 		{"lease", s->lease.error},
@@ -158,7 +161,7 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 		cell_format(row, "Operation", "%s%s%s: %s", operation_kind_names[op->kind],
 			    op->to ? " to " : "", slot_view_node(v, op->to), phase);
 	}
-	error_cell(row, &v->d);
+	error_cell(row, v);
 }
 
 static int slot_order(const void *a, const void *b)

@@ -309,13 +309,14 @@ static int backup_step(struct follower *x, const struct list_slot_view *slots, s
 {
 	struct volume_progress sum = {0};
 	const char *phase = "backing up";
-	bool running = false;
+	bool running = false, damaged = false;
 
 	LIST_EACH (v, &slots->list) {
 		auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
 		const struct slot_backup *b = v->d.backup;
 		char size[TEXT_SHORT];
 
+		damaged |= v->damaged;
 		if (!b || !str_same(b->run, x->id) || strs_has(&x->ended, name))
 			continue;
 		if (!strs_has(&x->running, name))
@@ -344,6 +345,11 @@ static int backup_step(struct follower *x, const struct list_slot_view *slots, s
 		return err_set(e, -EIO,
 			       "the backup's result is unknown, because another one has followed "
 			       "it or the service was removed: see `shoal backup ls`");
+	else if (damaged)
+		return err_set(e, -EIO,
+			       "the backup of %s may not be restorable, because the repository is "
+			       "damaged; `shoal status` shows an admin what to do",
+			       x->service);
 	return !running;
 }
 

@@ -100,6 +100,8 @@ int cli_backup_enable(struct cli *c, const struct flags *f)
 	int rc;
 
 	path_add(&path, "/backup");
+	if (flag_is_set(f, "append-only"))
+		path_query(&path, "appendOnly", flag_true(f, "append-only") ? "1" : "0");
 	rc = backup_access_send(c, f, "PUT", &path, &id_view_table, &answer, &e);
 	call_warnings_print(c, &answer.warnings);
 	if (rc == 0 && password_await(c, &v, &e) < 0)
@@ -110,6 +112,14 @@ int cli_backup_enable(struct cli *c, const struct flags *f)
 			      "Keep the password outside the swarm: nothing can be rebuilt without "
 			      "it.\n",
 			      v.r.repository.location);
+	if (rc == 0 && flag_true(f, "append-only") && !repository_is_append_only(&v.r))
+		rc = err_set(&e, -EINVAL,
+			     "the manager's version of Shoal ignores --append-only; upgrade it");
+	if (rc == 0 && repository_is_append_only(&v.r))
+		(void)fputs("It is append-only, so its owner has to remove old snapshots.\n",
+			    c->out);
+	if (rc == 0 && v.r.check.damage)
+		(void)fputs("WARNING! The repository is damaged; see `shoal status`.\n", c->err);
 	if (rc == 0 && superseded_await(c, &v, &e) < 0)
 		(void)fprintf(c->err, "WARNING! %s\n", err_text(&e));
 	table_done(&id_view_table, &answer);
@@ -161,6 +171,20 @@ static void run_print(struct cli *c, const char *label, int64_t succeeded, const
 		      error ? "; the latest attempt has failed: " : "", plain);
 }
 
+static void check_print(struct cli *c, const struct repository_check *check)
+{
+	auto_free char *damage = text_plain(str_or_empty(check->damage), "");
+
+	run_print(c, "Check passed:", check->succeeded, check->error);
+	run_print(c, "Data read:", check->completed, NULL);
+	if (check->damage)
+		(void)fprintf(c->out, "Damage:       %s\n", damage);
+	if (check->missing.n)
+		(void)fprintf(c->out,
+			      "Missing:      %zu of the latest snapshots, at the last check\n",
+			      check->missing.n);
+}
+
 int cli_backup_status(struct cli *c, const struct flags *f)
 {
 	const char *format = flag_text(f, "format");
@@ -182,9 +206,13 @@ int cli_backup_status(struct cli *c, const struct flags *f)
 				    "backup enable`\n",
 				    c->out);
 		run_print(c, "Swarm state:", v.r.state.succeeded, v.r.state.error);
-		run_print(c, "Retention:", v.r.prune.succeeded, v.r.prune.error);
+		if (repository_is_append_only(&v.r))
+			(void)fputs("Retention:    left to the owner (append-only)\n", c->out);
+		else
+			run_print(c, "Retention:", v.r.prune.succeeded, v.r.prune.error);
 		run_print(c, "Pruned:", v.r.pruned, NULL);
 		backup_images_print(c, &v.r);
+		check_print(c, &v.r.check);
 	}
 	table_done(&repository_view_table, &v);
 	return 0;

@@ -879,6 +879,11 @@ paths:
       description: |
         Opens the repository, or creates it if there is none, and adds a key for the swarm's nodes. The password is not
         stored. The leader then backs up the swarm's state.
+      parameters:
+        - name: appendOnly
+          in: query
+          description: Never remove snapshots. Without it, the same repository keeps its setting.
+          schema: {type: boolean}
       requestBody:
         required: true
         content:
@@ -932,7 +937,7 @@ paths:
     post:
       operationId: BackupCheck
       summary: Check the repository's integrity
-      description: Responds when the check has ended. Backups wait meanwhile. Disconnecting cancels it.
+      description: Responds when the check has ended and its result is stored. Backups wait meanwhile. Disconnecting cancels it.
       parameters:
         - name: readData
           in: query
@@ -3238,6 +3243,17 @@ components:
             Error: {type: string, description: Why the keys could not be checked or removed.}
         Prune: {$ref: "#/components/schemas/RepositoryRun"}
         PrunedAt: {type: string, format: date-time, description: When the space of removed snapshots was last freed.}
+        AppendOnly: {type: boolean, description: Retention is left to the repository's owner.}
+        Check:
+          type: object
+          description: What the scheduled and the requested checks have found.
+          properties:
+            EndedAt: {type: string, format: date-time, description: Of the latest attempt.}
+            SucceededAt: {type: string, format: date-time, description: When one last ended with nothing wrong.}
+            Error: {type: string, description: Why the latest attempt could not read the repository.}
+            Damage: {type: string, description: It stays until the data that the failed checks have read has passed.}
+            MissingSnapshots: {type: array, items: {type: string}, description: Latest snapshots that were not found.}
+            AllDataReadAt: {type: string, format: date-time, description: When the checks last finished reading all data.}
         RebuiltFrom: {type: array, items: {type: string}, description: The IDs of the swarms that preceded this one.}
     RepositoryRun:
       type: object
@@ -3246,6 +3262,7 @@ components:
         EndedAt: {type: string, format: date-time, description: Of the latest attempt.}
         SucceededAt: {type: string, format: date-time, description: When the latest successful attempt started.}
         Error: {type: string, description: Why the latest attempt failed.}
+        Snapshot: {type: string, description: "Of the state: the ID of the latest one, which may be abbreviated."}
     BackupSnapshot:
       type: object
       required: [ID, CreatedAt, SwarmID]
@@ -3336,6 +3353,8 @@ components:
         StandbyAge: {type: integer, format: int64, description: In nanoseconds. It is absent without a complete copy.}
         Backup: {$ref: "#/components/schemas/SlotBackup"}
         NextBackupAt: {type: string, format: date-time}
+        RepositoryDamaged: {type: boolean, description: Its backups may not be restorable.}
+        SnapshotMissing: {type: boolean, description: A check has not found its latest snapshot.}
         Leftovers:
           type: array
           description: Copies that former nodes have yet to rename or delete.

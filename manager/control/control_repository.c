@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "manager/control/control.h"
 #include "manager/rules/maintenance.h"
+#include "manager/rules/repository_check.h"
 #include "manager/rules/repository_keys.h"
 #include "model/swarm/image_backup.h"
 
@@ -41,6 +42,26 @@ static void keys_merge(struct control *c, const struct swarm_repository *old,
 		(void)control_feature_need(c, FEATURE_BACKUP_KEYS, "", NULL);
 }
 
+/* Keeps what is known about the same repository, and starts afresh with another one. */
+static int checks_set(struct control *c, const struct swarm_repository *given, bool same,
+		      struct swarm_repository *next, struct err *e)
+{
+	if (repository_is_append_only(given) &&
+	    control_feature_need(c, FEATURE_BACKUP_CHECKS, CHECK_APPEND_ONLY_FEATURE, e) < 0)
+		return e->code;
+	if (!same && repository_is_append_only(next) && !given->append_only)
+		strs_add(&c->answer->warnings,
+			 "Shoal removes old snapshots from this repository; if it is append-only "
+			 "too, repeat the command with --append-only");
+	if (!same || given->append_only)
+		next->append_only = repository_is_append_only(given) ? given->append_only : NULL;
+	if (!same)
+		next->check = (struct repository_check){0};
+	if (!same && control_feature_need(c, FEATURE_BACKUP_CHECKS, "", NULL) == 0)
+		next->check = (struct repository_check){.since = c->now_ns, .adopted = true};
+	return 0;
+}
+
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct swarm_repository *old = store_repository(c->view), *given = r->repository;
@@ -55,6 +76,9 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 	next.o.created = next.o.updated = c->now_ns;
 	if (old)
 		next = *old; /* shallow copies */
+	if (checks_set(c, given, old && str_same(old->repository.id, given->repository.id), &next,
+		       e) < 0)
+		return e->code;
 	next.repository = given->repository;
 	next.state_key = given->state_key;
 	keys_merge(c, old && str_same(old->repository.id, given->repository.id) ? old : NULL, given,
@@ -67,8 +91,8 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 		next.images = NULL;
 	if (old && !str_same(old->repository.id, given->repository.id))
 		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("earlier snapshots stay in %s; back up each service again with "
-				  "`shoal backup run`",
+			xasprintf("earlier snapshots stay in %s; `shoal service data` shows which "
+				  "slots have a backup in the new repository",
 				  old->repository.location);
 	if (old && old->repository.rehearsal && !given->repository.rehearsal)
 		strs_add(&c->answer->warnings,
@@ -127,11 +151,33 @@ static void run_record(struct repository_run *run, const struct repository_run *
 	run->succeeded = MIN_OF(run->succeeded, run->ended); /* the clock may have been set back */
 }
 
+/* A check takes long, so it names its repository by the ID, and not by the object's version. */
+static int check_record(struct control *c, const struct swarm_repository *old,
+			const struct swarm_repository *given, struct err *e)
+{
+	struct repository_check result = given->check; /* shallow copy */
+	struct swarm_repository *next;
+
+	if (!str_same(old->repository.id, given->repository.id))
+		return err_set(e, -ESTALE, "the repository was replaced during the check");
+	if (control_feature_need(c, FEATURE_BACKUP_CHECKS, "storing a check's result", e) < 0)
+		return e->code;
+	next = object_clone(&old->o);
+	result.missing = (struct strs){0};
+	repository_still_missing(c->view, &given->check.missing, &result.missing);
+	repository_check_record(&next->check, &result, c->now_ns);
+	strs_done(&result.missing);
+	changes_update(c->out, &old->o, &next->o, c->now_ns);
+	return 0;
+}
+
 int control_repository_result(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct swarm_repository *old = store_repository(c->view);
 	struct swarm_repository *next;
 
+	if (old && r->repository && r->repository->check.ended)
+		return check_record(c, old, r->repository, e);
 	if (!old || !r->repository || old->o.version.index != r->version)
 		return err_set(e, -ESTALE, "the repository was replaced or removed");
 	next = object_clone(&old->o);
@@ -147,6 +193,10 @@ int control_repository_result(struct control *c, const struct control_request *r
 		table_done(&repository_keys_table, &next->keys);
 		table_copy(&repository_keys_table, &next->keys, &r->repository->keys);
 	}
+	/* An older leader would leave the ID in place after retention has removed the snapshot. */
+	if (r->repository->state.snapshot && !r->repository->state.error &&
+	    control_feature_need(c, FEATURE_BACKUP_CHECKS, "", NULL) == 0)
+		str_set(&next->state.snapshot, r->repository->state.snapshot);
 	if (r->repository->pruned)
 		next->pruned = r->repository->pruned;
 	if (r->repository->highest_date) {

@@ -259,7 +259,8 @@ void control_node_volumes(struct control *c, struct node *n)
 	if (!reported)
 		return;
 	cur = object_new(KIND_NODE_VOLUMES, n->o.id, c->now_ns);
-	if (reported->names.n > (size_t)LIMIT_NODE_VOLUMES * STICKY_HASH_LEN)
+	if (reported->names.n > (size_t)LIMIT_NODE_VOLUMES * STICKY_HASH_LEN ||
+	    reported->created.n > (size_t)LIMIT_NODE_VOLUMES * 2 * STICKY_HASH_LEN)
 		cur->volumes.unknown = true;
 	else
 		table_copy(&sticky_volumes_table, &cur->volumes, reported);

@@ -409,14 +409,16 @@ int repository_need(const struct store *s, struct err *e)
 static int backup_build(struct slot_request *x, struct err *e)
 {
 	struct slot_backup *b = x->d->backup;
+	/* A request replaces a renewal, which its sender could not have foreseen. */
+	bool busy = b && b->running && b->renewal != RENEWAL_STARTED;
 
 	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || source_check(x, e) < 0)
 		return e->code;
 	if (!store_repository_is_writable(x->c->view))
 		return err_set(e, -EINVAL, REPOSITORY_REHEARSAL);
-	if (b && b->running && b->waiting)
+	if (busy && b->waiting)
 		return err_set(e, -EBUSY, "a backup is in progress: %s", b->waiting);
-	if (b && b->running)
+	if (busy)
 		return err_set(e, -EBUSY, "a backup is in progress; wait for it to end");
 	if (!b) {
 		b = x->d->backup = xcalloc(1, sizeof *b);

@@ -71,9 +71,10 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 {
 	bool scheduled = slot_step_reached(x, backup_next_ns(&x->svc->spec.labels, b->since));
 	bool again = b->retries && slot_step_elapsed(x, b->ended, LIMIT_BACKUP_RETRY_S);
+	bool renews = backup_renewal_is_ready(x, b) && slot_has_wanted_task(x);
 	auto_free char *id = NULL;
 
-	if ((!scheduled && !again) || !store_repository_is_writable(x->store) ||
+	if ((!scheduled && !again && !renews) || !store_repository_is_writable(x->store) ||
 	    slot_operation_of(x->d) || member_is_busy(x) ||
 	    !node_id_is_ready(x->store, x->d->node) || x->d->volumes.n == x->d->borrowed.n ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
@@ -85,7 +86,7 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 		b->early = b->since < b->expected ? b->early + 1 : 0;
 		b->expected = backup_next_ns(&x->svc->spec.labels, b->since);
 	}
-	b->retries = scheduled ? LIMIT_BACKUP_RETRIES : b->retries - 1;
+	b->retries = scheduled || renews ? LIMIT_BACKUP_RETRIES : b->retries - 1;
 	if (!slot_has_wanted_task(x)) { /* the service was scaled down, so nothing changes */
 		b->retries = 0;
 		return;
@@ -94,6 +95,10 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	slot_backup_begin(b, id, x->step->now_ns);
 	/* A token that keeps moving the schedule's time must not displace older snapshots. */
 	b->by_token = b->early > 1;
+	/* Neither must one that keeps changing the mounts. */
+	b->by_token |= !scheduled && b->gap == BACKUP_GAP_VOLUMES;
+	if (renews)
+		b->renewal = RENEWAL_STARTED;
 }
 
 /* `was` is the slot's node before this step. */
@@ -120,6 +125,8 @@ static void backup_step(struct slot_step *x, const char *was)
 		slot_backup_end(b, BACKUP_OVERTAKEN, now);
 	else if (b->running && slot_node_is_lost(x, x->d->node, LIMIT_COPYING_DOWN_S))
 		slot_backup_end(b, "its node is down", now);
+	if (!slot_operation_of(x->d) && !member_is_busy(x))
+		backup_coverage_step(x, b);
 	if (b->running)
 		return;
 	if (scheduled && clock_has_returned(x, b))
@@ -475,8 +482,9 @@ static void volumes_repository_event(struct controller *controller, const struct
 				     const struct swarm_repository *old,
 				     const struct swarm_repository *cur)
 {
-	volumes_of(controller)->all |=
-		!old || !cur || old->prune.ended != cur->prune.ended || old->repository.rehearsal;
+	volumes_of(controller)->all |= !old || !cur || old->prune.ended != cur->prune.ended ||
+				       !str_same(old->repository.id, cur->repository.id) ||
+				       old->repository.rehearsal;
 }
 
 static void volumes_end(struct controller *controller)

@@ -52,6 +52,13 @@ int group_target_fits(const struct slot_step *x, const char *node, enum target_p
 const char *slot_target_choose(const struct slot_step *x, enum target_purpose purpose,
 			       struct err *e);
 
+/* ---- volumes_coverage.c ---- */
+
+/* Opens or closes the gap in the slot's backups. Its group has no operation in progress. */
+void backup_coverage_step(struct slot_step *x, struct slot_backup *b);
+/* Returns whether a renewal is due, and the slot's node has the volumes for it. */
+bool backup_renewal_is_ready(const struct slot_step *x, const struct slot_backup *b);
+
 /* ---- volumes_standby.c ---- */
 
 /*

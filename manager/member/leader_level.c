@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/rules/node_level.h"
+#include "manager/rules/repository_check.h"
 #include "manager/rules/stack_expiry.h"
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
@@ -32,6 +33,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,
 			CONTROL_GUARD_FEATURE);
 	feature_use_add(u, r->stack && r->stack->expires, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE);
+	feature_use_add(u, r->repository && repository_is_append_only(r->repository),
+			FEATURE_BACKUP_CHECKS, CHECK_APPEND_ONLY_FEATURE);
 	feature_use_add(u, r->kept, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE);
 	feature_use_add(u, r->foreign, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE);
 }

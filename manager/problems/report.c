@@ -146,6 +146,12 @@ static const struct {
 				   "Fix the cause, and then run `shoal backup run`. An admin sets "
 				   "the repository with `shoal backup enable`.",
 				   false},
+	[PROBLEM_BACKUP_MISSING] = {"backup-missing", "Run `shoal backup run`.", false},
+	[PROBLEM_REPOSITORY_DAMAGED] =
+		{"repository-damaged",
+		 "Follow \"Repair the repository\" in the manual, and then run `shoal backup check "
+		 "--read-data`. Or give `shoal backup enable` a new repository.",
+		 false},
 	[PROBLEM_REPOSITORY_FAILING] =
 		{"repository-failing",
 		 "Shoal tries again. `shoal backup check` examines the repository.", false},

@@ -14,6 +14,7 @@
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/maintenance.h"
+#include "manager/rules/repository_check.h"
 #include "model/swarm/retention_delay.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
@@ -65,7 +66,7 @@ static bool backup_is_overdue(const struct strmap *labels, const struct slot_vie
 	/* A restored snapshot may be older than the slot, which has missed nothing before then. */
 	int64_t created = v->d.o.created <= v->now ? v->d.o.created : 0;
 	int64_t last = b->succeeded || b->run ? MAX_OF(b->succeeded, created) : b->since;
-	int64_t due = backup_next_ns(labels, last), grace;
+	int64_t due = backup_next_ns(labels, MAX_OF(last, b->gap_since)), grace;
 
 	if (due >= v->now)
 		return false;
@@ -89,17 +90,31 @@ static void backup_check(const struct slot_survey *x)
 
 	if (store_repository(x->store) && !store_repository_is_writable(x->store))
 		return; /* PROBLEM_REHEARSAL stands for all slots */
-	if (scheduled && b && backup_is_overdue(labels, x->v))
+	if (b && x->v->snapshot_missing)
+		slot_report(x, PROBLEM_BACKUP_MISSING, true, "has lost its latest backup",
+			    xasprintf("Snapshot %.8s is no longer in the repository, and Shoal has "
+				      "not removed it.",
+				      b->snapshot));
+	else if (scheduled && b && backup_is_overdue(labels, x->v))
 		slot_report(x, PROBLEM_BACKUP_OVERDUE, true, "has no recent backup",
 			    b->succeeded ? xasprintf("Its latest backup is %s old: %s.",
 						     age_text(x->v->now - b->succeeded).text, why)
 					 : xasprintf("It has never been backed up: %s.", why));
-	else if (b && b->error)
+	else if (b && b->error && !(b->running && b->renewal == RENEWAL_STARTED))
 		slot_report(x, PROBLEM_BACKUP_FAILED, false, "was not backed up",
 			    xasprintf("Its latest backup has failed: %s.", b->error));
 	else if (scheduled && obstacle && (!b || !store_repository(x->store)))
 		slot_report(x, PROBLEM_BACKUP_FAILED, false, "cannot be backed up",
 			    xasprintf("No backup can start: %s.", obstacle));
+	else if (scheduled && b && b->gap)
+		slot_report(
+			x, PROBLEM_BACKUP_MISSING, false, "has no usable backup yet",
+			xasprintf("%s since its latest backup. Shoal takes a new one as soon as "
+				  "it can%s%s.",
+				  b->gap == BACKUP_GAP_REPOSITORY
+					  ? "The repository has changed"
+					  : "A volume was added or recreated",
+				  obstacle ? ", but " : "", str_or_empty(obstacle)));
 }
 
 /* ---- Standby copies ---- */
@@ -249,6 +264,7 @@ void slot_problems(const struct store *s, const struct service *svc, int64_t now
 	struct slot_survey x = {.store = s, .svc = svc, .sink = sink};
 
 	if (svc->retention_delay && svc->retention_delay->hours && store_repository(s) &&
+	    !repository_is_append_only(store_repository(s)) &&
 	    strmap_get(&svc->spec.labels, BACKUP_LABEL))
 		retention_check(svc, sink);
 	if (labels_protect_volumes(&svc->spec.labels) || store_slot_data_next(s, svc->o.id, NULL))
@@ -258,11 +274,55 @@ void slot_problems(const struct store *s, const struct service *svc, int64_t now
 static void repository_run_check(const struct repository_run *run, const char *key,
 				 const char *title, const struct problem_sink *sink)
 {
-	const struct problem_draft d = {
+	struct problem_draft d = {
 		.code = PROBLEM_REPOSITORY_FAILING, .key = key, .message = run->error};
 
+	if (str_same(key, "prune") && repository_run_error(run) != REPOSITORY_ERROR_LOCKED)
+		d.advice = "Shoal tries again. If the server refuses removals on purpose, repeat "
+			   "`shoal backup enable` with --append-only.";
 	if (run->error)
 		problem_report(sink, &d, "%s", title);
+}
+
+/* Reports what the checks of the repository have found, or that none has ended for too long. */
+static void findings_report(const struct swarm_repository *r, int64_t now_ns,
+			    const struct problem_sink *sink)
+{
+	const struct repository_check *c = &r->check;
+	bool overdue = repository_check_is_overdue(c, now_ns);
+	auto_free char *damage = NULL;
+
+	if (c->damage) {
+		damage = xasprintf("A check has found that %s. Old and new backups may not be "
+				   "restorable, and Shoal removes no snapshots meanwhile.",
+				   c->damage);
+		problem_report(sink,
+			       &(struct problem_draft){.code = PROBLEM_REPOSITORY_DAMAGED,
+						       .critical = true,
+						       .message = damage},
+			       "The backup repository is damaged");
+	}
+	if (c->error || overdue)
+		problem_report(
+			sink,
+			&(struct problem_draft){
+				.code = PROBLEM_REPOSITORY_FAILING,
+				.critical = overdue,
+				.key = "check",
+				.message = c->error ? c->error
+						    : "No scheduled check has ended in time."},
+			"The backup repository was not checked");
+	if (repository_lacks_snapshot(r, r->state.snapshot))
+		problem_report(
+			sink,
+			&(struct problem_draft){
+				.code = PROBLEM_BACKUP_MISSING,
+				.critical = true,
+				.message = "Its snapshot is no longer in the repository, and "
+					   "Shoal has not removed it.",
+				.advice = "Run `shoal backup run` for any service, or repeat "
+					  "`shoal backup enable`."},
+			"The swarm's state has lost its latest backup");
 }
 
 static void postdated_check(const struct swarm_repository *r, int64_t now_ns,
@@ -320,6 +380,9 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 	postdated_check(r, now_ns, sink);
 	keys_check(r, sink);
 	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
+	findings_report(r, now_ns, sink);
+	if (maintenance_keeps_all(r))
+		return;
 	if (!maintenance_is_postponed(r) || now_ns - MAX_OF(r->prune.succeeded, r->o.created) >
 						    LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC)
 		repository_run_check(&r->prune, "prune", "Old snapshots were not removed", sink);

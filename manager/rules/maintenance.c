@@ -71,6 +71,12 @@ void maintenance_origin_tags_add(const struct store *s, struct strs *args)
 				  origin, (int64_t)(r->rebuilt / NS_PER_SEC));
 }
 
+/* In a damaged repository, the old snapshots may be the only ones that can be restored. */
+bool maintenance_keeps_all(const struct swarm_repository *r)
+{
+	return repository_is_append_only(r) || r->check.damage;
+}
+
 bool maintenance_is_postponed(const struct swarm_repository *r)
 {
 	return repository_run_error(&r->prune) == REPOSITORY_ERROR_LOCKED;
@@ -99,6 +105,8 @@ static int64_t forget_time(const struct store *s, int64_t now_ns, struct strs *r
 	const struct slot_data *d;
 	struct store_walk w;
 
+	if (maintenance_keeps_all(r))
+		return INT64_MAX;
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(d);
 

@@ -35,6 +35,8 @@ int64_t maintenance_backup_resumes(const struct store *s, const struct service *
 				   const struct slot_backup *b, int64_t now_ns);
 /* Adds the arguments of `restic backup` that say which swarm this one was rebuilt from, if any. */
 void maintenance_origin_tags_add(const struct store *s, struct strs *args);
+/* Returns whether retention and pruning are suspended. */
+bool maintenance_keeps_all(const struct swarm_repository *r);
 /* Returns whether only a lock has stopped the latest retention. */
 bool maintenance_is_postponed(const struct swarm_repository *r);
 /* Returns false if the service, which may be NULL, is to keep all its snapshots. */

@@ -5,6 +5,7 @@
 
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/rules/repository_check.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
@@ -19,8 +20,17 @@ static void hostname_add(const struct store *s, struct slot_view *v, const char 
 static void view_visit(const struct store *s, struct slot_view v, slot_visitor *visit, void *arg)
 {
 	const struct slot_operation *op = v.d.operation;
+	const struct swarm_repository *r = store_repository(s);
 	struct slot_standby standby;
+	struct slot_backup backup;
 
+	v.damaged = v.d.backup && r && r->check.damage;
+	v.snapshot_missing = v.d.backup && repository_lacks_snapshot(r, v.d.backup->snapshot);
+	if (v.snapshot_missing) {
+		backup = *v.d.backup;
+		backup.succeeded = 0;
+		v.d.backup = &backup;
+	}
 	if (v.d.standby) { /* clients see the node's or else the managers' obstacle */
 		standby = *v.d.standby;
 		standby.obstacle = slot_standby_obstacle(&standby);

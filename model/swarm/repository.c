@@ -31,6 +31,7 @@ static const struct field repository_run_fields[] = {
 	FIELD_STR(T, 3, error, "Error", FIELD_OMIT),
 	FIELD_ENUM(T, 4, code, NULL, 0, error_names),
 	FIELD_TIME(T, 5, code_ended, NULL, 0),
+	FIELD_STR(T, 6, snapshot, "Snapshot", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(repository_run, repository_run_fields, TABLE_REST(repository_run));
@@ -69,6 +70,22 @@ static const struct field repository_keys_fields[] = {
 #undef T
 TABLE_DEFINE(repository_keys, repository_keys_fields, TABLE_REST(repository_keys));
 
+#define T struct repository_check
+static const struct field repository_check_fields[] = {
+	FIELD_TIME(T, 1, ended, "EndedAt", FIELD_OMIT),
+	FIELD_TIME(T, 2, succeeded, "SucceededAt", FIELD_OMIT),
+	FIELD_STR(T, 3, error, "Error", FIELD_OMIT),
+	FIELD_STR(T, 4, damage, "Damage", FIELD_OMIT),
+	FIELD_STRS(T, 5, missing, "MissingSnapshots", FIELD_OMIT),
+	FIELD_TIME(T, 6, completed, "AllDataReadAt", FIELD_OMIT),
+	FIELD_TIME(T, 7, since, NULL, 0),
+	FIELD_U32(T, 8, read, NULL, 0),
+	FIELD_U32(T, 9, suspect, NULL, 0),
+	FIELD_BOOL(T, 10, adopted, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(repository_check, repository_check_fields, TABLE_REST(repository_check));
+
 #define T struct swarm_repository
 static const struct field swarm_repository_fields[] = {
 	OBJECT_FIELDS(T),
@@ -86,6 +103,8 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_PTR(T, 19, images, "Images", FIELD_OMIT, image_backups),
 	FIELD_OBJ(T, 20, keys, NULL, 0, repository_keys),
 	FIELD_BYTES(T, 21, earlier_state_keys, NULL, FIELD_SECRET),
+	FIELD_OBJ(T, 30, check, "Check", 0, repository_check),
+	FIELD_OPT_BOOL(T, 31, append_only, "AppendOnly", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(swarm_repository, swarm_repository_fields, TABLE_REST(swarm_repository));

@@ -48,6 +48,7 @@ struct repository_run {
 	 */
 	enum repository_error code;
 	int64_t code_ended;
+	char *snapshot; /* of the state: the latest one's ID or its first digits, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table repository_run_table;
@@ -78,6 +79,28 @@ struct repository_keys {
 };
 extern const struct table repository_keys_table;
 
+/*
+ * What the checks of the repository have found. manager/rules/repository_check.h has the rules.
+ *
+ * The data has LIMIT_CHECK_PARTS parts, and a set of parts has one bit for each. The result of a
+ * single check has only `ended`, `error`, `damage`, `missing`, and in `read` the parts that it
+ * read.
+ */
+struct repository_check {
+	int64_t ended;       /* the latest attempt */
+	int64_t succeeded;   /* when one last ended with nothing wrong */
+	char *error;         /* why the latest attempt could not read the repository */
+	char *damage;        /* what a check has found, until the suspect parts have passed */
+	struct strs missing; /* the latest snapshots of slots or the state that were not found */
+	int64_t completed;   /* when the checks last finished reading all parts */
+	int64_t since;       /* the schedule counts from here; 0 before feature level 9 */
+	uint32_t read;       /* the parts that have passed since `completed` */
+	uint32_t suspect; /* those that a failed check has read, and that have not passed since */
+	bool adopted;     /* nothing is known about the data, so the next check reads it all */
+	struct table_rest *rest;
+};
+extern const struct table repository_check_table;
+
 /* KIND_REPOSITORY */
 struct swarm_repository {
 	struct object o;
@@ -96,6 +119,13 @@ struct swarm_repository {
 	struct image_backups *images; /* see image_backup.h; NULL if it has never needed any */
 	struct repository_keys keys;
 	struct bytes earlier_state_keys; /* of earlier passwords, concatenated, newest first */
+	struct repository_check check;
+	bool *append_only; /* true leaves retention to its owner; NULL in a request keeps it */
 	struct table_rest *rest;
 };
 extern const struct table swarm_repository_table;
+
+static inline bool repository_is_append_only(const struct swarm_repository *r)
+{
+	return r->append_only && *r->append_only;
+}

@@ -89,6 +89,9 @@ static const struct field slot_standby_fields[] = {
 #undef T
 TABLE_DEFINE(slot_standby, slot_standby_fields, TABLE_REST(slot_standby));
 
+static const char *const gap_names[] = {"none", "repository", "volumes"};
+static const char *const renewal_names[] = {"none", "due", "started"};
+
 #define T struct slot_backup
 static const struct field slot_backup_fields[] = {
 	FIELD_STR(T, 1, run, "RunID", FIELD_OMIT),
@@ -106,6 +109,11 @@ static const struct field slot_backup_fields[] = {
 	FIELD_I64(T, 21, expected, NULL, 0),
 	FIELD_U32(T, 22, early, NULL, 0),
 	FIELD_STR(T, 23, waiting, "Waiting", FIELD_OMIT),
+	FIELD_STR(T, 40, repository, NULL, 0),
+	FIELD_STRMAP(T, 41, covered, NULL, 0),
+	FIELD_ENUM(T, 42, gap, NULL, 0, gap_names),
+	FIELD_TIME(T, 43, gap_since, NULL, 0),
+	FIELD_ENUM(T, 44, renewal, NULL, 0, renewal_names),
 };
 #undef T
 TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));
@@ -204,6 +212,8 @@ void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
 	b->running = true;
 	str_set(&b->waiting, NULL);
 	b->by_token = false;
+	if (b->renewal == RENEWAL_STARTED)
+		b->renewal = RENEWAL_NONE;
 	b->started = now_ns;
 	b->progress.bytes = b->progress.total = 0;
 }

@@ -118,6 +118,16 @@ struct slot_standby {
 };
 extern const struct table slot_standby_table;
 
+/* Why a slot's earlier backups no longer count. */
+enum backup_gap {
+	BACKUP_GAP_NONE,
+	BACKUP_GAP_REPOSITORY, /* they are in another repository */
+	BACKUP_GAP_VOLUMES,    /* a volume was added or recreated */
+};
+
+/* The state of the *renewal*: the run that closes a gap without waiting for the schedule. */
+enum backup_renewal { RENEWAL_NONE, RENEWAL_DUE, RENEWAL_STARTED };
+
 struct slot_backup {
 	char *run;    /* the ID of the latest run, or NULL */
 	bool running; /* that run's order is outstanding */
@@ -133,6 +143,12 @@ struct slot_backup {
 	int64_t expected;  /* when the next run was due, as of the latest scheduled one; or 0 */
 	uint32_t early;    /* the consecutive scheduled runs that have come before that time */
 	char *waiting;     /* what the running backup waits for, or NULL */
+	/* What the latest success and the running backup cover. See volumes_coverage.c. */
+	char *repository;      /* restic's ID */
+	struct strmap covered; /* each volume's hashed creation time, or "" while it is unknown */
+	enum backup_gap gap;
+	int64_t gap_since;
+	enum backup_renewal renewal;
 	struct table_rest *rest;
 };
 extern const struct table slot_backup_table;

@@ -23,6 +23,8 @@ static const struct field slot_view_fields[] = {
 	FIELD_I64(T, 0, standby_age, "StandbyAge", FIELD_OMIT),
 	FIELD_PTR(T, 0, d.backup, "Backup", FIELD_OMIT, slot_backup),
 	FIELD_TIME(T, 0, next_backup, "NextBackupAt", FIELD_OMIT),
+	FIELD_BOOL(T, 0, damaged, "RepositoryDamaged", FIELD_OMIT),
+	FIELD_BOOL(T, 0, snapshot_missing, "SnapshotMissing", FIELD_OMIT),
 	FIELD_LIST(T, 0, d.cleanups, "Leftovers", FIELD_OMIT, slot_cleanup),
 	FIELD_STRMAP(T, 0, hostnames, "Hostnames", 0),
 	FIELD_TIME(T, 0, now, "ReadAt", 0),

@@ -56,4 +56,5 @@
 #define FEATURE_IMAGE_BACKUPS 9u  /* images in the backup repository */
 #define FEATURE_RESTORE_FROM 9u   /* restoring a slot from another service's snapshot */
 #define FEATURE_REHEARSAL 9u      /* a repository that the swarm only reads */
+#define FEATURE_BACKUP_CHECKS 9u  /* stored checks, append-only, and what a backup covers */
 #define FEATURE_LEVEL 9u          /* the level of this version */

@@ -37,6 +37,7 @@ TABLE_DEFINE(sticky_status, sticky_status_fields, TABLE_REST(sticky_status));
 static const struct field sticky_volumes_fields[] = {
 	FIELD_BYTES(T, 1, names, NULL, 0),
 	FIELD_BOOL(T, 2, unknown, NULL, 0),
+	FIELD_BYTES(T, 3, created, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_volumes, sticky_volumes_fields, TABLE_REST(sticky_volumes));
@@ -59,6 +60,29 @@ void sticky_digest_add(struct bytes *digest, const char *name)
 	digest->p = xreallocarray(digest->p, digest->n + STICKY_HASH_LEN, 1);
 	name_hash(name, digest->p + digest->n);
 	digest->n += STICKY_HASH_LEN;
+}
+
+void sticky_creation_add(struct sticky_volumes *v, const char *name, int64_t created_ns)
+{
+	auto_free char *time = xasprintf("%lld", (long long)created_ns);
+
+	sticky_digest_add(&v->created, name);
+	sticky_digest_add(&v->created, time);
+}
+
+uint64_t sticky_creation_find(const struct sticky_volumes *v, const char *name)
+{
+	uint8_t hash[STICKY_HASH_LEN];
+	uint64_t ret = 0;
+
+	name_hash(name, hash);
+	for (size_t i = 0; !ret && i + 2 * sizeof hash <= v->created.n; i += 2 * sizeof hash) {
+		if (memcmp(v->created.p + i, hash, sizeof hash) != 0)
+			continue;
+		for (size_t k = 0; k < sizeof hash; k++)
+			ret = ret << 8 | v->created.p[i + sizeof hash + k];
+	}
+	return ret;
 }
 
 bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b)

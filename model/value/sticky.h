@@ -45,6 +45,7 @@ extern const struct table sticky_status_table;
 struct sticky_volumes {
 	struct bytes names; /* a digest */
 	bool unknown;       /* the node could not list them, or has more than LIMIT_NODE_VOLUMES */
+	struct bytes created; /* a digest of each name, followed by its volume's creation time */
 	struct table_rest *rest;
 };
 extern const struct table sticky_volumes_table;
@@ -58,6 +59,9 @@ struct bytes sticky_digest_select(const struct bytes *a, const struct bytes *b, 
 /* Adds the names that `digest` lacks. Beyond LIMIT_STICKY_VOLUMES, it forgets its oldest ones. */
 void sticky_digest_merge(struct bytes *digest, const struct bytes *names);
 void sticky_digest_remove(struct bytes *digest, const struct bytes *names);
+void sticky_creation_add(struct sticky_volumes *v, const char *name, int64_t created_ns);
+/* Returns a hash of the volume's creation time, or 0 if that is unknown. */
+uint64_t sticky_creation_find(const struct sticky_volumes *v, const char *name);
 /* Returns whether nodes report such a volume. They skip names as long as an anonymous volume's. */
 bool sticky_volume_is_reported(const char *name);
 

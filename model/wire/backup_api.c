@@ -34,6 +34,8 @@ static const struct field repository_view_fields[] = {
 	FIELD_OBJ(T, 0, r.prune, "Prune", 0, repository_run),
 	FIELD_TIME(T, 0, r.pruned, "PrunedAt", FIELD_OMIT),
 	FIELD_PTR(T, 0, r.images, "Images", FIELD_OMIT, image_backups),
+	FIELD_OBJ(T, 0, r.check, "Check", 0, repository_check),
+	FIELD_OPT_BOOL(T, 0, r.append_only, "AppendOnly", FIELD_OMIT),
 	FIELD_STRS(T, 0, r.origins, "RebuiltFrom", FIELD_OMIT),
 };
 #undef T

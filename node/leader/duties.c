@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "node/leader/image_follower.h"
+#include "node/leader/repository_checker.h"
 #include "node/leader/repository_keys.h"
 #include "node/leader/repository_maintenance.h"
 #include "node/leader/retention_delays.h"
@@ -20,6 +21,7 @@ struct leader_duties {
 	struct retention_delays *delays;
 	struct key_duty *keys;
 	struct repository_maintenance *maintenance;
+	struct repository_checker *checker;
 };
 
 struct leader_duties *leader_duties_start(struct manager *m, struct engine *engine)
@@ -33,6 +35,7 @@ struct leader_duties *leader_duties_start(struct manager *m, struct engine *engi
 	d->delays = retention_delays_start(m, engine);
 	d->keys = key_duty_start(m, engine);
 	d->maintenance = repository_maintenance_start(m, engine);
+	d->checker = repository_checker_start(m, engine, d->maintenance);
 	return d;
 }
 
@@ -40,6 +43,7 @@ void leader_duties_stop(struct leader_duties *d)
 {
 	if (!d)
 		return;
+	repository_checker_stop(d->checker);
 	repository_maintenance_stop(d->maintenance);
 	key_duty_stop(d->keys);
 	retention_delays_stop(d->delays);

@@ -55,6 +55,7 @@ struct repository_maintenance {
 	struct world_timer timer;
 	bool soon;         /* the timer fires within CHECK_MS */
 	int64_t resume_ns; /* no job begins earlier */
+	enum maintenance_hold hold;
 	struct maintenance_job *job;
 	struct image_saver *saver;
 };
@@ -85,6 +86,7 @@ static void job_drop(struct maintenance_job *j)
 	free(j->commands.v);
 	free(j->run->error);
 	table_done(&repository_keys_table, &j->result.keys);
+	free(j->run->snapshot);
 	free(j->result.highest_dated);
 	free(j->sequence);
 	strs_done(&j->snapshots);
@@ -207,6 +209,7 @@ static void job_plan_state(struct maintenance_job *j)
 		strs_add(args, j->sequence);
 	job_plan_images(j, args);
 	engine_restic_date_add(args, world_wall_ns(manager_world(j->maintenance->manager)));
+	strs_add(args, "--json");
 	strs_add(args, "--stdin");
 	strs_add(args, "--stdin-filename=" REPOSITORY_STATE_FILE);
 	if (api_state_save(m, key, &j->saving, &e) < 0)
@@ -297,6 +300,16 @@ static void job_listed(void *arg, int status, struct buf *output, const struct e
 	engine_work(mt->engine, job_evaluate, job_evaluated, j);
 }
 
+/* Notes the ID of the state's new snapshot, which restic 0.14 abbreviates. */
+static void job_on_saved_line(void *arg, const char *line)
+{
+	json_auto_t *message = json_loads(line, 0, NULL);
+	const char *id = json_string_value(json_object_get(message, "snapshot_id"));
+
+	if (str_is_set(id))
+		str_set(&((struct maintenance_job *)arg)->run->snapshot, id);
+}
+
 static void job_command_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct maintenance_job *j = arg;
@@ -327,6 +340,7 @@ static void job_advance(struct maintenance_job *j)
 		.lock_wait_ms = j->run == &j->result.prune ? LIMIT_MAINTENANCE_LOCK_MS : 0,
 		.read_only = j->listing,
 		.output_max = j->listing ? LIMIT_REPOSITORY_LIST : 0,
+		.line = !j->listing && j->run == &j->result.state ? job_on_saved_line : NULL,
 		.done = j->listing ? job_listed : job_command_done,
 		.arg = j};
 	auto_buf piece = BUF_INIT(LIMIT_SNAPSHOT);
@@ -356,8 +370,10 @@ static void maintenance_choose(struct repository_maintenance *mt, const struct s
 			       int64_t now)
 {
 	struct strs snapshots = {0};
-	int64_t state = image_backups_need_state(s) ? 0 : maintenance_state_due(s, now),
-		forget = maintenance_forget_due(s, now, &snapshots);
+	int64_t state = mt->hold == MAINTENANCE_HOLD_ALL ? INT64_MAX
+			: image_backups_need_state(s)    ? 0
+							 : maintenance_state_due(s, now);
+	int64_t forget = mt->hold ? INT64_MAX : maintenance_forget_due(s, now, &snapshots);
 	int64_t due = MIN_OF(state, forget);
 	struct strs *args;
 	struct maintenance_job *j;
@@ -423,6 +439,14 @@ static void maintenance_on_saver(void *arg)
 static void maintenance_on_applied(void *arg, uint64_t version, bool swapped)
 {
 	maintenance_wake(arg);
+}
+
+bool repository_maintenance_hold(struct repository_maintenance *mt, enum maintenance_hold hold)
+{
+	if (hold < mt->hold)
+		maintenance_wake(mt);
+	mt->hold = hold;
+	return !mt->job || (hold != MAINTENANCE_HOLD_ALL && mt->job->run != &mt->job->result.prune);
 }
 
 struct repository_maintenance *repository_maintenance_start(struct manager *m,

@@ -3,6 +3,8 @@
  */
 #pragma once
 
+#include <stdbool.h>
+
 struct engine;
 struct manager;
 struct repository_maintenance;
@@ -10,3 +12,7 @@ struct repository_maintenance;
 struct repository_maintenance *repository_maintenance_start(struct manager *m,
 							    struct engine *engine);
 void repository_maintenance_stop(struct repository_maintenance *mt);
+
+enum maintenance_hold { MAINTENANCE_HOLD_NOTHING, MAINTENANCE_HOLD_REMOVALS, MAINTENANCE_HOLD_ALL };
+/* Keeps such jobs from beginning, until the next call. Returns whether none of them is running. */
+bool repository_maintenance_hold(struct repository_maintenance *mt, enum maintenance_hold hold);

@@ -168,6 +168,8 @@ def test_check_finds_damaged_and_missing_data(swarm, repository):
         assert "repository contains errors" in fails(swarm, "m1", "backup", "check")
     finally:
         pack.write_bytes(content)
+    assert "an earlier check of the data has found" in fails(swarm, "m1", "backup", "check")
+    ok(swarm, "m1", "backup", "check", "--read-data")
 
 
 def test_enable_creates_a_repository_with_any_password_and_disable_keeps_it(swarm, repository, tmp_path):

@@ -102,6 +102,7 @@ interface SlotProgress { Bytes: number; TotalBytes: number }
 interface Slot {
   ID: string; ServiceID: string; ServiceName: string; Stack?: string; Slot: number; NodeID?: string; Wanted: boolean;
   Volumes?: string[]; Error?: string; StandbyAge?: number; NextBackupAt?: string;
+  RepositoryDamaged?: boolean; SnapshotMissing?: boolean;
   Operation?: {
     ID: string; Kind: string; Phase: string; ToNodeID?: string; Automatic?: boolean; TakenAt?: string; EndedAt?: string;
     Progress: SlotProgress; KeptVolumes?: string[]; Waiting?: string; Error?: string;

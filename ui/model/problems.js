@@ -10,7 +10,7 @@ const breaksRoute = p => ["port-not-listening", "service-down", "canary-failing"
 /** @param {ReportedProblem} p @returns {Problem} */
 const shown = p => ({ tone: p.Severity === "critical" ? "bad" : "warn", title: p.Title, reason: p.Message, advice: p.Advice,
   href: p.ObjectID ? `#/${p.Kind}s/${p.ObjectID}`
-    : concernsProxy(p) ? "#/routes" : p.Code.startsWith("repository-") || p.Code === "image-not-saved" ? "#/backups" : "#/nodes",
+    : concernsProxy(p) ? "#/routes" : /^(repository-|backup-|image-not-saved)/.test(p.Code) ? "#/backups" : "#/nodes",
   task: p.TaskID, trace: p.Reason === "not-listening" ? p.Name : "" });
 
 /** @param {string} id Of a service or node, or the name of a stack. */

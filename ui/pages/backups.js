@@ -7,7 +7,11 @@ import { failure, slotName, slotTable } from "../parts/slots.js";
 import { ago, empty, facts, filterInput, heading, panel } from "../parts/widgets.js";
 
 /** @typedef {{SucceededAt?: string, Error?: string}} Run */
-/** @typedef {{Repository: {Location: string}, SwarmState: Run, Prune: Run, PrunedAt?: string}} Status */
+/** @typedef {Run & {Damage?: string, MissingSnapshots?: string[], AllDataReadAt?: string}} Check */
+/**
+ * @typedef {{Repository: {Location: string}, SwarmState: Run, Prune: Run, PrunedAt?: string, Check?: Check,
+ *   AppendOnly?: boolean}} Status
+ */
 
 const BACKUPS_MS = 3000;
 
@@ -15,11 +19,17 @@ const BACKUPS_MS = 3000;
 const outcome = ({ SucceededAt, Error }) =>
   [SucceededAt ? ago(SucceededAt) : "Never", failure(Error && `The latest attempt failed: ${Error}`)];
 
+/** @param {Check} check */
+const findings = check => [...outcome(check), failure(check.Damage && `The repository is damaged: ${check.Damage}`),
+  failure(check.MissingSnapshots && `The latest check missed ${check.MissingSnapshots.length} of the latest snapshots`)];
+
 /** @param {Status | null} status */
 const repository = status => !status
   ? h("p.padded", null, "Backups are not enabled. Set a repository with ", h("code", null, "shoal backup enable"), ".")
   : facts({ Location: h("code", null, status.Repository.Location), "Swarm state backed up": outcome(status.SwarmState),
-    "Retention applied": outcome(status.Prune), "Space freed": outcome({ SucceededAt: status.PrunedAt }) });
+    "Retention applied": status.AppendOnly ? "Left to the owner (append-only)" : outcome(status.Prune),
+    "Space freed": outcome({ SucceededAt: status.PrunedAt }), "Check passed": findings(status.Check ?? {}),
+    "All data read": outcome({ SucceededAt: status.Check?.AllDataReadAt }) });
 
 /** @param {Slot} slot Its service may have been removed. */
 const slotLink = slot => state.service.has(slot.ServiceID) ? h("a", { href: `#/services/${slot.ServiceID}` }, slotName(slot))

@@ -45,10 +45,11 @@ function standbyCell({ Standby, StandbyAge }) {
 }
 
 /** @param {Slot} slot */
-function backupCell({ Backup, NextBackupAt }) {
+function backupCell({ Backup, NextBackupAt, RepositoryDamaged, SnapshotMissing }) {
   if (!Backup) return note("None");
   return [Backup.SucceededAt ? h("div", null, ago(Backup.SucceededAt), `, ${bytes(Backup.Bytes ?? 0)}`) : note("Never"),
-    NextBackupAt && note(`Next: ${date(NextBackupAt)}`), failure(Backup.Error && `The latest attempt failed: ${Backup.Error}`)];
+    NextBackupAt && note(`Next: ${date(NextBackupAt)}`), failure(Backup.Error && `The latest attempt failed: ${Backup.Error}`),
+    failure(SnapshotMissing ? "The latest snapshot has vanished" : RepositoryDamaged ? "The repository is damaged" : "")];
 }
 
 /** @param {Slot} slot */

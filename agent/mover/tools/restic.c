@@ -51,7 +51,8 @@ struct restic {
 	bool preparing;
 	struct tool *tool; /* NULL between steps */
 	enum restic_step step;
-	struct err err; /* once it is set, no further step starts */
+	struct err err;     /* once it is set, no further step starts */
+	struct err stalled; /* the command's error, while its lock is being removed */
 
 	struct restic_report report;          /* of the step */
 	char last_message[LIMIT_TOOL_ERRORS]; /* of the step; retries repeat it */
@@ -78,6 +79,8 @@ static void restic_on_closed(uv_handle_t *handle)
 	struct restic *r = container_of(handle, struct restic, timer);
 
 	DL_DELETE(runs, r);
+	if (r->stalled.code)
+		r->err = r->stalled;
 	r->command.done(r->command.arg, r->err.code, &r->collected, &r->err);
 	engine_release(r->engine);
 	table_done(&repository_table, &r->repository);
@@ -277,6 +280,24 @@ static void restic_end_stopped(struct restic *r, const char *errors)
 	restic_end(r);
 }
 
+/* Removes the exclusive lock of a command that has stalled, which would block all backups. */
+static void restic_end_stalled(struct restic *r)
+{
+	if (r->step != STEP_COMMAND || r->command.read_only ||
+	    !str_is_one_of(r->args.v[0],
+			   (const char *[]){"forget", "prune", "check", "key", NULL})) {
+		restic_end(r);
+		return;
+	}
+	r->stalled = r->err;
+	r->err = ERR_INIT;
+	r->step = STEP_UNLOCK;
+	memcpy(r->holder, r->host, sizeof r->holder);
+	restic_step_start(r);
+	if (r->tool)
+		(void)uv_timer_start(&r->timer, restic_on_timer, LIMIT_RESTIC_RELEASE_MS, 0);
+}
+
 static void restic_on_exit(void *arg, int exit_status, const char *errors)
 {
 	struct restic *r = arg;
@@ -287,7 +308,9 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 	(void)uv_timer_stop(&r->timer);
 	if (report->corrupt || status == -EIO)
 		restic_cache_distrust();
-	if (status == 0 && r->step == STEP_COMMAND) {
+	if (r->stalled.code) {
+		restic_end(r);
+	} else if (status == 0 && r->step == STEP_COMMAND) {
 		if (r->err.code != -ESTALE)
 			r->err = ERR_INIT;
 		restic_end(r);
@@ -315,7 +338,10 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 		auto_free char *how = xasprintf("exit status %d", exit_status);
 
 		restic_fail(r, status, *errors || exit_status <= 0 ? errors : how);
-		restic_end(r);
+		if (exit_status == -ETIMEDOUT)
+			restic_end_stalled(r);
+		else
+			restic_end(r);
 	}
 }
 

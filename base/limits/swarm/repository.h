@@ -20,6 +20,13 @@
 #define LIMIT_EARLIER_STATE_KEYS 32u /* of earlier passwords, that a saved state contains */
 #define LIMIT_STATE_KEY_SEARCH 32u   /* other states that a rebuild reads to find an earlier key */
 
+#define LIMIT_CHECK_PERIOD_S 86400   /* between two scheduled checks */
+#define LIMIT_CHECK_RETRY_S 3600     /* delay after one that could not read the repository */
+#define LIMIT_CHECK_OVERDUE_S 259200 /* without one, until that is a problem */
+#define LIMIT_CHECK_PACKS 64u        /* packs of about 16 MB that one reads, until there are */
+#define LIMIT_CHECK_PARTS 32u        /* this many parts; it is the width of a set of parts */
+#define LIMIT_CHECK_INDEXES 10000u   /* index files whose removal a check notices */
+
 #define LIMIT_FORGET_IDS 500u       /* snapshots that one `restic forget` removes */
 #define LIMIT_DATE_TOLERANCE_S 30   /* retention ignores a smaller step of a clock */
 #define LIMIT_DATE_ERROR_S 172800   /* it trusts a clock that has run for longer without a step */

@@ -1,0 +1,114 @@
+/*
+ * Withdraws a slot's latest backup once a restore could no longer use it.
+ *
+ * A backup *covers* one repository, and volumes with certain names and creation times. Another
+ * repository, a further volume or a recreated one opens a *gap*: the slot counts as never backed
+ * up, and a renewal is due. The creation times come from the node's report of its volumes.
+ */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "base/limits/swarm/service.h"
+#include "base/str.h"
+#include "manager/controller/volumes_impl.h"
+#include "manager/rules/service_spec.h"
+#include "manager/rules/service_sticky.h"
+#include "model/value/features.h"
+
+/* Returns the report of the slot's node, or NULL if it may predate the latest operation. */
+static const struct node_volumes *report_find(struct slot_step *x)
+{
+	const struct slot_operation *op = x->d->operation;
+
+	LIST_EACH (m, &x->d->members) {
+		const struct slot_data *d = store_slot_data(x->store, m->service, m->slot);
+
+		if (d && d->operation && (!op || d->operation->ended > op->ended))
+			op = d->operation;
+	}
+	if (op && !slot_step_elapsed(x, op->ended, LIMIT_STICKY_REPORT_MS / 1000))
+		return NULL;
+	return (const struct node_volumes *)store_get(x->store, KIND_NODE_VOLUMES,
+						      str_or_empty(x->d->node));
+}
+
+/* Makes `covered` the slot's present volumes. Returns whether one is new or was recreated. */
+static bool covered_update(struct slot_step *x, struct slot_backup *b)
+{
+	const struct node_volumes *report = report_find(x);
+	struct strmap present = {0};
+	bool changed = false;
+
+	slot_own_volumes(x->d, &present);
+	LIST_EACH (volume, &present) {
+		uint64_t hash = report ? sticky_creation_find(&report->volumes, volume->key) : 0;
+		const char *before = strmap_get(&b->covered, volume->key);
+
+		free(volume->value);
+		volume->value =
+			hash ? xasprintf("%016" PRIx64, hash) : xstrdup(str_or_empty(before));
+		changed |= before ? *before && !str_same(before, volume->value) : b->covered.n > 0;
+	}
+	strmap_done(&b->covered);
+	b->covered = present;
+	return changed;
+}
+
+static void gap_open(struct slot_step *x, struct slot_backup *b, enum backup_gap gap)
+{
+	if (b->running)
+		slot_backup_end(b, "the repository or the slot's volumes have changed meanwhile",
+				x->step->now_ns);
+	str_set(&b->snapshot, NULL);
+	b->succeeded = 0;
+	b->bytes = 0;
+	b->gap_since = b->gap ? b->gap_since : x->step->now_ns;
+	b->gap = gap;
+	b->renewal = RENEWAL_DUE;
+}
+
+void backup_coverage_step(struct slot_step *x, struct slot_backup *b)
+{
+	const struct swarm_repository *r = store_repository(x->store);
+	bool changed;
+
+	if (!r || !x->svc || x->d->error ||
+	    store_cluster(x->store)->feature_level < FEATURE_BACKUP_CHECKS)
+		return;
+	if (b->succeeded || b->running) {
+		changed = covered_update(x, b);
+		if (b->repository && !str_same(b->repository, r->repository.id))
+			gap_open(x, b, BACKUP_GAP_REPOSITORY);
+		else if (changed)
+			gap_open(x, b, BACKUP_GAP_VOLUMES);
+		str_set(&b->repository, r->repository.id);
+	}
+	if (b->succeeded) {
+		b->gap = BACKUP_GAP_NONE;
+		b->gap_since = 0;
+		b->renewal = RENEWAL_NONE;
+	} else if (!b->running) {
+		str_set(&b->repository, NULL);
+		strmap_done(&b->covered);
+	}
+}
+
+bool backup_renewal_is_ready(const struct slot_step *x, const struct slot_backup *b)
+{
+	CLEANUP(strmap_done) struct strmap own = {0};
+	bool ready = true;
+
+	if (b->renewal != RENEWAL_DUE || !x->d->node ||
+	    (b->gap == BACKUP_GAP_VOLUMES && !service_update_is_over(x->svc)))
+		return false;
+	slot_own_volumes(x->d, &own);
+	LIST_EACH (volume, &own) {
+		struct bytes name = {0};
+
+		sticky_digest_add(&name, volume->key);
+		ready &= !sticky_volume_is_reported(volume->key) ||
+			 node_volumes_state(x->store, x->d->node, &name) != VOLUMES_ABSENT;
+		free(name.p);
+	}
+	return ready;
+}

@@ -1,0 +1,285 @@
+/*
+ * Tests of the schedule and the results of the repository's checks, of append-only repositories,
+ * and of what a slot's latest backup covers.
+ */
+#include "unit/manager/volumes_rig.h"
+
+#include "base/limits/swarm/repository.h"
+#include "manager/manager_backup.h"
+#include "manager/problems/slot_problems.h"
+#include "manager/rules/maintenance.h"
+#include "manager/rules/repository_check.h"
+#include "model/swarm/restic_findings.h"
+
+#define PERIOD (LIMIT_CHECK_PERIOD_S * NS_PER_SEC)
+#define LARGE (LIMIT_CHECK_PACKS * LIMIT_CHECK_PARTS)
+
+static const struct swarm_repository *repository(void)
+{
+	return store_repository(c->store);
+}
+
+static void enable(const char *id, bool *append_only)
+{
+	uint8_t key[32] = {0};
+	struct swarm_repository r = {.repository = {.id = TEXT(id), .location = TEXT(id)},
+				     .state_key = {key, sizeof key},
+				     .append_only = append_only};
+
+	controllers_ask(c,
+			&(struct control_request){.op = CONTROL_REPOSITORY_SET, .repository = &r});
+	work();
+	assert_string_equal(repository()->repository.id, id);
+}
+
+static void record(const char *id, struct repository_check result)
+{
+	struct swarm_repository r = {.repository.id = TEXT(id), .check = result};
+
+	r.check.ended = 1;
+	controllers_ask(
+		c, &(struct control_request){.op = CONTROL_REPOSITORY_RESULT, .repository = &r});
+}
+#define RECORD(...) record("first", (struct repository_check){__VA_ARGS__})
+
+/* Records a scheduled check of a repository with this many packs, and returns its n. */
+static unsigned scheduled(size_t packs, const char *damage)
+{
+	struct check_subset subset = repository_check_subset(&repository()->check, packs);
+
+	RECORD(.read = check_subset_parts(subset), .damage = TEXT(damage));
+	return subset.n;
+}
+
+/* Lets the slot's node report its volumes, all with this creation time. */
+static void volumes_report(int64_t created_ns)
+{
+	struct node_volumes *r;
+
+	REPORT(data()->node, "other");
+	r = controllers_edit(c, KIND_NODE_VOLUMES, data()->node);
+	LIST_EACH (volume, &data()->volumes) {
+		sticky_digest_add(&r->volumes.names, volume->key);
+		sticky_creation_add(&r->volumes, volume->key, created_ns);
+	}
+	controllers_update(c, r);
+	work();
+}
+
+/* Starts a swarm whose slot has a backup in the repository "first". */
+static void start(void)
+{
+	swarm_start(LABELS(BACKUP_LABEL, "@yearly"));
+	enable("first", NULL);
+	volumes_report(1);
+	controllers_ask(c, &(struct control_request){.op = CONTROL_SLOT_BACKUP, .id = db()->o.id});
+	work();
+	assert_true(data()->backup->succeeded);
+}
+
+static void problem_add(void *text, const struct problem *p)
+{
+	(void)buf_addf(text, "%s%s", p->code, p->severity == SEVERITY_CRITICAL ? "! " : " ");
+}
+
+/* Compares the problems' codes. A critical one is followed by "!", and each by a space. */
+static void assert_problems(int64_t now_ns, const char *expected)
+{
+	auto_buf text = BUF_INIT(1000);
+	const struct problem_sink sink = {problem_add, &text};
+
+	slot_problems(c->store, db(), now_ns, &(unsigned){0}, &sink);
+	repository_problems(c->store, now_ns, &sink);
+	assert_string_equal(buf_text(&text), expected);
+}
+
+static bool retention_is_suspended(void)
+{
+	CLEANUP(strs_done) struct strs snapshots = {0};
+
+	return maintenance_forget_due(c->store, c->now, &snapshots) == INT64_MAX;
+}
+
+static void checks_read_all_data_in_turn_while_the_repository_grows(void **state)
+{
+	const struct repository_check fresh = {0};
+	int64_t completed;
+
+	assert_int_equal(repository_check_subset(&fresh, LIMIT_CHECK_PACKS).t, 1);
+	assert_int_equal(repository_check_subset(&fresh, LIMIT_CHECK_PACKS + 1).t, 2);
+	assert_int_equal(repository_check_subset(&fresh, 100 * LARGE).t, LIMIT_CHECK_PARTS);
+	start();
+	assert_int_equal(repository_check_subset(&repository()->check, LARGE).t, 1);
+	(void)scheduled(LARGE, NULL);
+	completed = repository()->check.completed;
+	assert_true(completed);
+	time_pass(HOUR);
+	assert_int_equal(scheduled(2 * LIMIT_CHECK_PACKS, NULL), 1);
+	for (unsigned n = 2; n <= LIMIT_CHECK_PARTS; n += 2) {
+		assert_int_equal(repository()->check.completed, completed);
+		assert_int_equal(scheduled(LARGE, NULL), n);
+	}
+	assert_true(repository()->check.completed > completed);
+	assert_int_equal(scheduled(LARGE, NULL), 1);
+}
+
+static void damage_stays_until_the_data_that_was_read_has_passed(void **state)
+{
+	start();
+	RECORD(.read = CHECK_ALL_PARTS);
+	(void)scheduled(LARGE, NULL);
+	assert_int_equal(scheduled(LARGE, "a file is corrupt"), 2);
+	RECORD(.read = 0);
+	RECORD(.read = 1);
+	enable("first", NULL);
+	record("another", (struct repository_check){.read = CHECK_ALL_PARTS});
+	assert_problems(c->now, "repository-damaged! ");
+	RECORD(.error = TEXT("timeout"), .read = 2);
+	assert_problems(c->now, "repository-damaged! repository-failing ");
+	assert_true(retention_is_suspended());
+	assert_int_equal(scheduled(LARGE, NULL), 2);
+	assert_problems(c->now, "");
+	assert_false(retention_is_suspended());
+	RECORD(.damage = TEXT("a file is missing"));
+	enable("second", NULL);
+	assert_problems(c->now, "");
+}
+
+static void a_check_is_due_daily_and_then_overdue(void **state)
+{
+	int64_t checked;
+
+	start();
+	RECORD(.read = 1);
+	checked = repository()->check.ended;
+	time_pass(HOUR);
+	RECORD(.read = 0);
+	assert_int_equal(repository_check_due(repository(), PERIOD, c->now), checked + PERIOD);
+	assert_int_equal(repository_check_due(repository(), PERIOD, checked - 1), 0);
+	assert_problems(checked + LIMIT_CHECK_OVERDUE_S * NS_PER_SEC, "");
+	assert_problems(checked + LIMIT_CHECK_OVERDUE_S * NS_PER_SEC + 1, "repository-failing! ");
+	RECORD(.error = TEXT("timeout"));
+	assert_int_equal(repository_check_due(repository(), PERIOD, c->now),
+			 repository()->check.ended + LIMIT_CHECK_RETRY_S * NS_PER_SEC);
+}
+
+static void only_a_snapshot_that_is_still_the_latest_is_missing(void **state)
+{
+	start();
+	RECORD(.missing = {(char *[]){TEXT("superseded")}, 1});
+	assert_int_equal(repository()->check.missing.n, 0);
+	RECORD(.missing = {(char *[]){TEXT(SNAPSHOT_ID)}, 1});
+	assert_problems(c->now, "backup-missing! ");
+}
+
+static void append_only_lasts_until_it_is_turned_off_also_in_a_rebuild(void **state)
+{
+	struct swarm_repository access = {0};
+
+	start();
+	enable("first", &(bool){true});
+	enable("first", NULL);
+	assert_true(retention_is_suspended());
+	enable("first", &(bool){false});
+	assert_false(retention_is_suspended());
+	enable("first", &(bool){true});
+	enable("second", NULL);
+	assert_false(retention_is_suspended());
+	enable("first", &(bool){true});
+	RECORD(.damage = TEXT("a file is missing"));
+	assert_int_equal(
+		rebuild_prepare(c->store, &access, &(struct restic_snapshots){0}, true, &last), 0);
+	assert_true(repository_is_append_only(repository()) && repository()->check.damage);
+	table_done(&swarm_repository_table, &access);
+}
+
+/* Asserts that the backup no longer counts and a new one runs, and lets that succeed. */
+static void assert_renewed(void)
+{
+	assert_false(data()->backup->succeeded || data()->backup->snapshot);
+	assert_true(data()->backup->running);
+	assert_problems(c->now, "backup-missing ");
+	stalled = 0;
+	work();
+	assert_true(data()->backup->succeeded);
+	assert_problems(c->now, "");
+	stalled = ORDER_BACKUP;
+}
+
+static void another_repository_is_backed_up_at_once(void **state)
+{
+	start();
+	stalled = ORDER_BACKUP;
+	enable("first", NULL);
+	assert_true(data()->backup->succeeded && !data()->backup->running);
+	enable("second", NULL);
+	assert_renewed();
+	controllers_ask(c, &(struct control_request){.op = CONTROL_REPOSITORY_REMOVE});
+	work();
+	enable("third", NULL);
+	enable("fourth", NULL); /* while the renewal runs */
+	assert_renewed();
+}
+
+static void an_added_or_recreated_volume_is_backed_up_once_it_exists(void **state)
+{
+	struct service *s;
+
+	start();
+	stalled = ORDER_BACKUP;
+	s = db_edit();
+	mount_add(&s->spec, "volume", "added");
+	service_change(c, s);
+	time_pass(MINUTE);
+	assert_false(data()->backup->succeeded || data()->backup->running);
+	volumes_report(1);
+	time_pass(MINUTE);
+	assert_true(data()->backup->by_token);
+	assert_renewed();
+	volumes_report(2);
+	assert_renewed();
+}
+
+static const char *damage_of(const char *const *lines)
+{
+	static struct restic_findings f;
+
+	f = (struct restic_findings){0};
+	while (*lines)
+		restic_findings_add(&f, *lines++);
+	return restic_findings_damage(&f);
+}
+#define DAMAGE(...) damage_of(LABELS(__VA_ARGS__))
+#define VERDICT "Fatal: repository contains errors"
+
+static void failed_requests_locks_and_signals_are_no_damage(void **state)
+{
+	start();
+	assert_string_equal(DAMAGE("pack 0123456789abcdef: does not exist"),
+			    "a file is missing (01234567)");
+	assert_string_equal(DAMAGE("Load(<index/0123456789>, 0, 0) failed: invalid data returned"),
+			    "a file is corrupt (01234567)");
+	assert_non_null(DAMAGE("unknown words", VERDICT));
+	assert_null(DAMAGE("Load(<data/0123456789>, 9, 0) failed: 403 Forbidden", VERDICT));
+	assert_null(DAMAGE("List(data) failed: 500", "pack 01234567: does not exist", VERDICT));
+	assert_null(DAMAGE("Load(<lock/0123456789>, 0, 0) failed: invalid data returned"));
+	assert_null(DAMAGE("signal interrupt received, cleaning up", VERDICT));
+}
+
+#define CASE(name) cmocka_unit_test_teardown(name, swarm_end)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(checks_read_all_data_in_turn_while_the_repository_grows),
+		CASE(damage_stays_until_the_data_that_was_read_has_passed),
+		CASE(a_check_is_due_daily_and_then_overdue),
+		CASE(only_a_snapshot_that_is_still_the_latest_is_missing),
+		CASE(append_only_lasts_until_it_is_turned_off_also_in_a_rebuild),
+		CASE(another_repository_is_backed_up_at_once),
+		CASE(an_added_or_recreated_volume_is_backed_up_once_it_exists),
+		CASE(failed_requests_locks_and_signals_are_no_damage),
+	};
+
+	return RUN_TESTS(tests);
+}
