@@ -45,6 +45,7 @@ static const struct route_parameters {
 	{"ServiceCancel", "", "slot", false},
 	{"ServiceBackup", "", "slot", false},
 	{"ServiceRestore", "dry-run", "slot, snapshot, kept, from, node", false},
+	{"ServiceVerify", "", "slot, snapshot", false},
 	{"SlotList", "", "service", false},
 	{"BackupSnapshotList", "", "service", false},
 	{"BackupEnable", "appendOnly", "", false},

@@ -37,6 +37,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_MOUNT_CALL] = "mount-call",
 	[TIMER_POOL_STALL] = "pool-stall",
 	[TIMER_PROXY_CHECK] = "proxy-check",
+	[TIMER_VERIFICATION] = "verification",
 	[TIMER_VOLUME_RELEASE] = "volume-release",
 	[TIMER_WEBHOOK] = "webhook",
 	[TIMER_NFT] = "nft",

@@ -43,6 +43,7 @@ enum timer_id {
 	TIMER_SPARES,          /* time after a container's start for which spares are kept */
 	TIMER_TRANSFER_IDLE,   /* time for which an export or import waits for its client */
 	TIMER_USAGE,           /* interval of a node's usage reports */
+	TIMER_VERIFICATION,    /* one second of a verification's waits for its container */
 	TIMER_VOLUME_RELEASE,  /* time for which a container's exit waits for its volumes */
 	TIMER_WEBHOOK,         /* interval at which problems are compared for the webhook */
 	TIMER_WORKER_LISTEN,   /* time without a manager before a worker accepts calls from one */

@@ -1,5 +1,5 @@
 """
-`shoal backup run` of a volume, beside plain restic on the same files and a repository with the same keys.
+`shoal backup run` and `verify` of a volume, beside plain restic on the same files and a repository with the same keys.
 """
 
 import base64
@@ -22,6 +22,8 @@ FILES = 100
 for kind in ("first", "unchanged"):
     FIGURES.update({f"backup_{kind}{suffix}": (unit, statistics.median)
                     for suffix, unit in (("", "ms"), ("_restic", "ms"), ("_to_restic", "ratio"))})
+FIGURES.update({f"backup_verify{suffix}": (unit, statistics.median)
+                for suffix, unit in (("", "ms"), ("_restic", "ms"), ("_start", "ms"), ("_to_restic", "ratio"))})
 
 
 def shoal_ms(api: Any, service: str) -> float:
@@ -43,6 +45,27 @@ def restic_ms(directory: Path, key: str, data: Path) -> float:
     return float(since_ms(start))
 
 
+def verification_figures(api: Any, service: str, directory: Path, key: str) -> dict[str, float]:
+    """Times a verification, including its cleanup, and a plain restore of the same snapshot with an empty cache."""
+    os.sync()
+    start = time.perf_counter()
+    run = api.ask("POST", f"/services/{service}/verify?slot=1")["ID"]
+    ended = wait_until("the verification ends", lambda: (v := slot_part(api, service, "Verification")).get("RunID") == run
+                       and not v["Running"] and v, 10 * POLL_S, PATIENCE_S)
+    ours = float(since_ms(start))
+    if ended.get("Error"):
+        raise RuntimeError(ended["Error"])
+    os.sync()
+    start = time.perf_counter()
+    subprocess.run(["restic", "--quiet", "--repo", directory / "shoal", "--password-file", directory / "password",
+                    "--cache-dir", directory / "empty-cache", "--key-hint", key, "--no-lock", "restore", ended["Snapshot"],
+                    "--target", directory / "restored"], check=True, stdout=subprocess.DEVNULL)
+    plain, application = float(since_ms(start)), ended["Report"]["StartDuration"] / 1e6
+    shutil.rmtree(directory / "restored")
+    return {"backup_verify": ours, "backup_verify_restic": plain, "backup_verify_start": application,
+            "backup_verify_to_restic": ours / (plain + application)}
+
+
 def backup_figures(target: Any, directory: Path) -> dict[str, float]:
     api = target.api
     (directory / "password").write_text("benchmark\n")
@@ -53,6 +76,7 @@ def backup_figures(target: Any, directory: Path) -> dict[str, float]:
     service, _ = sticky_service(api, target.image, ["sh", "-c", LINGER], "/data")
     spec = api.ask("GET", f"/services/{service}")
     spec["Spec"]["Labels"]["shoal.backup"] = "0 0 1 1 *"  # so that the node keeps its snapshot
+    spec["Spec"]["Labels"]["shoal.backup.verify.command"] = "test -s /data/0"
     api.ask("POST", f"/services/{service}/update?version={spec['Version']['Index']}", spec["Spec"])
     data = Path(api.ask("GET", f"/volumes/{service}")["Mountpoint"])
     for n in range(FILES):
@@ -62,6 +86,8 @@ def backup_figures(target: Any, directory: Path) -> dict[str, float]:
     for name in ("backup_first", "backup_unchanged"):
         ours, plain = shoal_ms(api, service), restic_ms(directory, key, data)
         figures.update({name: ours, f"{name}_restic": plain, f"{name}_to_restic": ours / plain})
+    shutil.rmtree(directory / "plain")  # the restores need its space
+    figures.update(verification_figures(api, service, directory, key))
     api.remove(service)
     api.ask("DELETE", "/backup")
     wait_until("the volume is removed", lambda: not api.ask("DELETE", f"/volumes/{service}"))
@@ -69,7 +95,7 @@ def backup_figures(target: Any, directory: Path) -> dict[str, float]:
 
 
 def volume_backup(target: Any) -> Iterator[dict[str, float]]:
-    """a first and an unchanged backup of a volume, beside plain restic"""
+    """a first and an unchanged backup of a volume and its verification, beside plain restic"""
     while True:
         with tempfile.TemporaryDirectory(prefix="shoal-bench-backup-", dir="/var/tmp") as directory:
             figures = backup_figures(target, Path(directory))

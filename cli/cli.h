@@ -200,5 +200,6 @@ CLI_HANDLER(cli_backup_rebuild);
 CLI_HANDLER(cli_backup_restore);
 CLI_HANDLER(cli_backup_run);
 CLI_HANDLER(cli_backup_status);
+CLI_HANDLER(cli_backup_verify);
 CLI_HANDLER(cli_audit);
 CLI_HANDLER(cli_ui);

@@ -8,6 +8,7 @@
 #include "agent/mover/handover.h"
 #include "agent/mover/lease.h"
 #include "agent/mover/send.h"
+#include "agent/mover/verify.h"
 
 const struct activity_action *activity_action_of(uint32_t action)
 {
@@ -18,7 +19,7 @@ const struct activity_action *activity_action_of(uint32_t action)
 		[ORDER_SEND_FINAL] = &send_action,       [ORDER_REPLICATE] = &replicate_action,
 
 		[ORDER_BACKUP] = &backup_action,         [ORDER_FETCH] = &fetch_action,
-		[ORDER_COPY_KEPT] = &copy_kept_action,
+		[ORDER_COPY_KEPT] = &copy_kept_action,   [ORDER_VERIFY] = &verify_action,
 
 		[ORDER_INSTALL] = &install_action,       [ORDER_RETIRE] = &retire_action,
 		[ORDER_DISCARD] = &discard_action,       [ORDER_EXPIRE] = &expire_action,

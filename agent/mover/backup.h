@@ -5,8 +5,21 @@
 
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/activity.h"
+#include "model/swarm/restic_snapshot.h"
 
 extern const struct activity_action backup_action, fetch_action;
+
+/* A *trial* is the fetch of a verification. It leaves the volumes unsynced in COPY_NEXT. */
+struct fetch;
+struct fetch_trial_ops {
+	/* May refuse the order's snapshot, which is an element of the slot's snapshots. */
+	int (*listed)(void *arg, const struct restic_snapshots *list,
+		      const struct restic_snapshot *snapshot, struct err *e);
+	engine_done done; /* is called once, and never synchronously */
+};
+/* Starts a trial, which is valid until `done`. */
+struct fetch *fetch_trial_start(struct activity *x, const struct fetch_trial_ops *ops, void *arg);
+void fetch_cancel(struct fetch *f);
 
 /* What both actions' states begin with. One of its job and its restic runs at a time. */
 struct repository_work {

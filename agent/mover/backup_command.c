@@ -12,6 +12,7 @@
 
 struct backup_command {
 	struct engine *engine;
+	const char *label;
 	char id[ID_HOST_LEN + 1];
 	struct engine_attach *attach; /* NULL once the result is known */
 	bool starting;
@@ -35,8 +36,8 @@ static void command_on_closed(uv_handle_t *handle)
 static void command_end(struct backup_command *c, int status, const char *how)
 {
 	if (c->attach && status < 0)
-		(void)err_set(&c->err, status, "the command of " BACKUP_COMMAND_LABEL " %s%s%s",
-			      how, c->output.len ? ": " : "", buf_text(&c->output));
+		(void)err_set(&c->err, status, "the command of %s %s%s%s", c->label, how,
+			      c->output.len ? ": " : "", buf_text(&c->output));
 	if (c->attach)
 		engine_attach_close(TAKE_PTR(c->attach));
 	if (c->starting || uv_is_closing((uv_handle_t *)&c->timer))
@@ -101,30 +102,28 @@ static struct container *task_find(const struct activity *x)
 	return NULL;
 }
 
-int backup_command_start(struct activity *x, engine_done done, void *arg,
-			 struct backup_command **ret, struct err *e)
+int backup_command_start_in(struct activity *x, struct container *container, const char *label,
+			    engine_done done, void *arg, struct backup_command **ret, struct err *e)
 {
 	static const struct engine_attach_ops ops = {.output = command_on_output,
 						     .end = command_on_end};
 	struct exec_config config = {.attach_stdout = true, .attach_stderr = true};
 	auto_free struct backup_command *c = xcalloc(1, sizeof *c);
-	struct container *task = task_find(x);
 	struct engine_exec *exec = NULL;
 	int rc;
 
 	strs_add(&config.cmd, "sh");
 	strs_add(&config.cmd, "-c");
 	strs_add(&config.cmd, x->order.command);
-	rc = task ? engine_exec_create(x->engine, task, &config, &exec, e)
-		  : err_set(e, -ESRCH, "the task is not running; see `shoal service ps %s`",
-			    x->order.service_name);
+	rc = engine_exec_create(x->engine, container, &config, &exec, e);
 	table_done(&exec_config_table, &config);
 	if (rc == 0)
 		c->attach = engine_exec_attach(x->engine, exec, ENGINE_STDOUT | ENGINE_STDERR, &ops,
 					       c, e);
 	if (!exec || !c->attach)
-		return err_wrap(e, "cannot run the command of " BACKUP_COMMAND_LABEL);
+		return err_wrap(e, "cannot run the command of %s", label);
 	c->engine = x->engine;
+	c->label = label;
 	c->starting = true;
 	c->output = BUF_INIT(2 * LIMIT_TOOL_ERRORS);
 	c->done = done;
@@ -138,4 +137,17 @@ int backup_command_start(struct activity *x, engine_done done, void *arg,
 	engine_exec_start(x->engine, exec, command_on_started, c);
 	*ret = TAKE_PTR(c);
 	return 0;
+}
+
+int backup_command_start(struct activity *x, engine_done done, void *arg,
+			 struct backup_command **ret, struct err *e)
+{
+	struct container *task = task_find(x);
+
+	if (!task)
+		return err_set(e, -ESRCH,
+			       "cannot run the command of " BACKUP_COMMAND_LABEL
+			       ": the task is not running; see `shoal service ps %s`",
+			       x->order.service_name);
+	return backup_command_start_in(x, task, BACKUP_COMMAND_LABEL, done, arg, ret, e);
 }

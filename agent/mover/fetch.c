@@ -4,6 +4,11 @@
  * The repository is untrusted. restic therefore writes to a scratch directory, from which only each
  * volume's _data and a checked volume.json reach the copy. It takes no lock, so that neither a full
  * repository nor the lock of a lost server prevents a restore.
+ *
+ * A trial (backup.h) reads nothing from restic's cache, which would hide damage in the repository.
+ * It takes a lock, so that retention cannot make it fail. restic checks the hash of everything that
+ * it downloads, so a trial omits what only protects lasting volumes: reading the files back,
+ * restoring their holes, and syncing them.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,6 +22,7 @@
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
 #include "base/fs/below.h"
+#include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/tools.h"
 #include "base/str.h"
 #include "model/service/mount.h"
@@ -35,6 +41,8 @@ struct fetch {
 	uint64_t free_bytes; /* before the restore */
 	struct err failure;  /* `w.err` before the last job, which must not read that */
 	int64_t time;        /* of the snapshot */
+	const struct fetch_trial_ops *trial; /* NULL for ORDER_FETCH */
+	void *trial_arg;
 };
 
 /* ---- The copy ---- */
@@ -113,10 +121,10 @@ static int fetch_complete(struct fetch *f, struct err *e)
 			return err_wrap(e, "cannot use volume %s of the snapshot", volume->key);
 	}
 	if (volumes_check_source(next, volumes, e) < 0 ||
-	    holes_punch(next, volumes, &f->cancel, e) < 0 ||
+	    (!f->trial && holes_punch(next, volumes, &f->cancel, e) < 0) ||
 	    dir_remove(AT_FDCWD, f->scratch, e) < 0)
 		return e->code;
-	return copy_complete(f->w.dir, MAX_OF(f->time, 1), e);
+	return f->trial ? 0 : copy_complete(f->w.dir, MAX_OF(f->time, 1), e);
 }
 
 /* A failure leaves nothing on disk. */
@@ -136,7 +144,10 @@ static void fetch_on_closed(uv_handle_t *handle)
 	struct volume_progress *progress = &f->w.x->result.progress;
 
 	progress->bytes = f->w.job.status == 0 ? progress->total : 0;
-	activity_end(f->w.x, f->w.job.status, &f->w.job.err);
+	if (f->trial)
+		f->trial->done(f->trial_arg, f->w.job.status, &f->w.job.err);
+	else
+		activity_end(f->w.x, f->w.job.status, &f->w.job.err);
 	cancel_done(&f->cancel);
 	fd_close_at(&f->scratch_fd);
 	free(f->scratch);
@@ -164,6 +175,13 @@ static bool fetch_advances(struct fetch *f, int status, const struct err *e, boo
 
 /* ---- restic ---- */
 
+static bool fetch_locks(const struct fetch *f)
+{
+	const struct repository *r = activity_context(f->w.x)->repository;
+
+	return f->trial && r && !r->rehearsal;
+}
+
 static uint64_t free_bytes(const struct fetch *f)
 {
 	struct statvfs disk;
@@ -179,8 +197,9 @@ static int space_check(const struct fetch *f, uint64_t bytes, struct err *e)
 	return rc == 0 ? 0
 		       : err_code(e, rc,
 				  "cannot restore %" PRIu64 " MiB, including holes; free some "
-				  "space on this node, or choose another with --node",
-				  f->w.x->result.progress.total >> 20);
+				  "space on this node%s",
+				  f->w.x->result.progress.total >> 20,
+				  f->trial ? "" : ", or choose another with --node");
 }
 
 /* restic reports no progress of a restore, so the loss of free space stands for it. */
@@ -215,7 +234,7 @@ static void fetch_on_measured(void *arg, int status, struct buf *output, const s
 	if (!fetch_advances(f, status, &failure, false))
 		return;
 	strs_add(&args, "restore");
-	strs_add(&args, "--verify");
+	strs_add(&args, f->trial ? "--no-cache" : "--verify");
 	strs_add(&args, "--target=/restore");
 	LIST_EACH (volume, &f->w.x->order.volumes)
 		*LIST_ADD(&args) = xasprintf("--include=" RESTIC_VOLUMES "/%s",
@@ -225,7 +244,7 @@ static void fetch_on_measured(void *arg, int status, struct buf *output, const s
 	f->free_bytes = free_bytes(f);
 	(void)uv_timer_start(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
 	repository_work_run(&f->w, &(struct restic_command){.args = (const char *const *)args.v,
-							    .read_only = true,
+							    .read_only = !fetch_locks(f),
 							    .dir = f->scratch,
 							    .dir_target = "/restore",
 							    .dir_writable = true,
@@ -258,23 +277,30 @@ static int snapshot_check(struct fetch *f, const struct buf *listing, struct err
 {
 	const struct volume_order *o = &f->w.x->order;
 	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	const struct restic_snapshot *s = NULL;
 
 	if (restic_snapshots_parse(buf_text(listing), listing->len, &list, e) < 0)
 		return e->code;
-	if (list.n != 1 || !str_same(list.v->id, o->snapshot) || list.v->is_state ||
-	    !snapshot_is_permitted(o, list.v))
+	LIST_EACH (each, &list)
+		s = str_same(each->id, o->snapshot) ? each : s;
+	if (!s && f->trial)
+		return err_set(e, -ENOENT,
+			       "the repository lacks snapshot %.8s; take a new one with `shoal "
+			       "backup run`",
+			       o->snapshot);
+	if (!s || s->is_state || !snapshot_is_permitted(o, s))
 		return err_set(e, -ENOENT,
 			       "service %s has no snapshot %.8s; see `shoal backup ls %s`, or name "
 			       "the source with --from",
 			       o->service_name, o->snapshot, o->service_name);
 	LIST_EACH (volume, &o->volumes)
-		if (!strs_has(&list.v->volumes, saved_name(o, volume->key)))
-			return err_set(e, -ENOENT,
-				       "snapshot %.8s lacks the volume %s; choose another with "
-				       "--snapshot",
-				       o->snapshot, volume->key);
-	f->time = list.v->time;
-	return 0;
+		if (!strs_has(&s->volumes, saved_name(o, volume->key)))
+			return err_set(e, -ENOENT, "snapshot %.8s lacks the volume %s; %s",
+				       o->snapshot, volume->key,
+				       f->trial ? "take a new one with `shoal backup run`"
+						: "choose another with --snapshot");
+	f->time = s->time;
+	return f->trial ? f->trial->listed(f->trial_arg, &list, s, e) : 0;
 }
 
 static void fetch_on_listed(void *arg, int status, struct buf *output, const struct err *e)
@@ -285,6 +311,28 @@ static void fetch_on_listed(void *arg, int status, struct buf *output, const str
 		status = snapshot_check(arg, output, &failure);
 	if (fetch_advances(arg, status, &failure, false))
 		fetch_query(arg, "stats", fetch_on_measured);
+}
+
+static void trial_on_waiting(void *arg, const struct err *why)
+{
+	activity_set(((struct fetch *)arg)->w.x, ORDER_RUNNING, why);
+}
+
+/* Lists the slot's snapshots. restic reads all others too, as when a restore chooses one. */
+static void trial_list(struct fetch *f)
+{
+	const struct volume_order *o = &f->w.x->order;
+	auto_free char *tags =
+		xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SLOT "%" PRIu64 ",%s%s", o->slot,
+			  o->stack ? RESTIC_TAG_STACK : RESTIC_TAG_SERVICE,
+			  o->stack ? o->stack : o->service_name);
+	const char *args[] = {"snapshots", "--json", "--no-cache", tags, NULL};
+
+	repository_work_run(&f->w, &(struct restic_command){.args = args,
+							    .read_only = !fetch_locks(f),
+							    .output_max = LIMIT_REPOSITORY_LIST,
+							    .waiting = trial_on_waiting,
+							    .done = fetch_on_listed});
 }
 
 /* ---- Starting ---- */
@@ -305,13 +353,17 @@ static void fetch_on_prepared(struct job *j)
 {
 	struct fetch *f = container_of(j, struct fetch, w.job);
 
-	if (fetch_advances(f, j->status, &j->err, false))
+	if (!fetch_advances(f, j->status, &j->err, false))
+		return;
+	if (f->trial)
+		trial_list(f);
+	else
 		fetch_query(f, "snapshots", fetch_on_listed);
 }
 
-static void fetch_start(struct activity *x)
+static struct fetch *fetch_new(struct activity *x)
 {
-	struct fetch *f = x->state = xcalloc(1, sizeof *f);
+	struct fetch *f = xcalloc(1, sizeof *f);
 
 	f->w = (struct repository_work){.x = x,
 					.dir = activity_copy_dir(x),
@@ -320,15 +372,35 @@ static void fetch_start(struct activity *x)
 	f->scratch_fd = -1;
 	cancel_init(&f->cancel);
 	(void)uv_timer_init(x->engine->config.loop, &f->timer);
+	return f;
+}
+
+struct fetch *fetch_trial_start(struct activity *x, const struct fetch_trial_ops *ops, void *arg)
+{
+	struct fetch *f = fetch_new(x);
+
+	f->trial = ops;
+	f->trial_arg = arg;
+	engine_job_start(x->engine, &f->w.job, JOB_THREAD);
+	return f;
+}
+
+void fetch_cancel(struct fetch *f)
+{
+	cancel_signal(&f->cancel);
+	(void)repository_work_fails(&f->w, -ECANCELED, NULL);
+}
+
+static void fetch_start(struct activity *x)
+{
+	struct fetch *f = x->state = fetch_new(x);
+
 	engine_job_start(x->engine, &f->w.job, JOB_THREAD);
 }
 
 static void fetch_stop(struct activity *x)
 {
-	struct fetch *f = x->state;
-
-	cancel_signal(&f->cancel);
-	(void)repository_work_fails(&f->w, -ECANCELED, NULL);
+	fetch_cancel(x->state);
 }
 
 const struct activity_action fetch_action = {.start = fetch_start, .stop = fetch_stop};

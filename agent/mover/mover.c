@@ -11,6 +11,7 @@
 
 #include "agent/mover/actions.h"
 #include "agent/mover/mover_file.h"
+#include "agent/mover/verify.h"
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/clock_boot.h"
@@ -379,7 +380,8 @@ static struct activity *order_apply(struct mover_state *m, struct activity *x,
 	}
 	activity_advance(x, ACTIVITY_ON_ORDER);
 	if (table_equal(&volume_order_table, x->update ? x->update : &x->order, o) &&
-	    !(new_repository && (o->action == ORDER_BACKUP || o->action == ORDER_FETCH)))
+	    !(new_repository &&
+	      (o->action == ORDER_BACKUP || o->action == ORDER_FETCH || o->action == ORDER_VERIFY)))
 		return x;
 	table_free(&volume_order_table, x->update);
 	x->update = table_dup(&volume_order_table, o);
@@ -533,6 +535,7 @@ void mover_open(struct engine *engine)
 		return;
 	m = mover_state_new(engine);
 	mover_file_read(m);
+	verify_containers_remove(engine, m->dir);
 	mover_step(&m->timer); /* a lease must be in force before a container starts */
 }
 

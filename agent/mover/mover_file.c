@@ -44,7 +44,7 @@ bool order_is_valid(const struct volume_order *o)
 			return false;
 	return str_is_set(o->id) && volume_name_check(o->id, NULL) == 0 && str_is_set(o->slot_id) &&
 	       str_is_set(o->service_name) && o->volumes.n <= LIMIT_SLOT_VOLUMES &&
-	       (!o->copy || volume_name_check(o->copy, NULL) == 0);
+	       (o->copy ? volume_name_check(o->copy, NULL) == 0 : o->action != ORDER_VERIFY);
 }
 
 struct activity *activity_add(struct mover_state *m, const struct volume_order *o,
@@ -148,6 +148,7 @@ void mover_file_encode(struct mover_state *m)
 		r = LIST_ADD(&stored.ended.results);
 		*o = x->update ? *x->update : x->order;
 		o->image = NULL;
+		o->verification = NULL;
 		o->member_images.n = 0;
 		if (x->binding != ACTIVITY_UNBOUND)
 			strs_add(&stored.bound, o->id);

@@ -181,6 +181,72 @@ static void slot_restore_ready(struct api_req *r, struct manager *m)
 		backup_list_readable(b, restore_send);
 }
 
+/* ---- Verifications ---- */
+
+/* Leaves out the snapshots of a stack's earlier team, which the present one's image would read. */
+static bool snapshot_is_verifiable(const struct restic_snapshot *s, const void *arg)
+{
+	const struct wanted_slot *w = arg;
+	struct stack_tenure tenure;
+
+	if (!snapshot_is_wanted(s, w))
+		return false;
+	tenure = stack_tenure_latest(w->store, s->stack);
+	return !swarm_is_in_lineage(w->store, s->swarm) || stack_tenure_includes(&tenure, s);
+}
+
+/* Chooses the snapshot as a restore would. */
+static void verification_send(struct backup_request *b)
+{
+	struct api_req *r = b->r;
+	struct manager *m = api_manager(r);
+	struct wanted_slot w = {.svc = m ? api_find(r, m, KIND_SERVICE) : NULL};
+	const struct restic_snapshot *chosen;
+	auto_free char *id = NULL;
+
+	if (!w.svc)
+		return;
+	w.store = manager_store(m);
+	(void)api_slot_arg(r, &w.slot);
+	chosen = backup_snapshot_choose(b, store_cluster(w.store)->o.id, snapshot_is_verifiable,
+					&w);
+	if (chosen && !snapshot_is_wanted(chosen, &w))
+		(void)err_set(&r->err, -ENOENT,
+			      "snapshot %.8s is not of this slot; see `shoal backup ls`",
+			      chosen->id);
+	if (!chosen || r->err.code) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	id = xstrdup(chosen->id);
+	api_slot_request(
+		r, m,
+		(struct control_request){.op = CONTROL_SLOT_VERIFY,
+					 .snapshot = id,
+					 .force = http_req_arg(r->http, "snapshot") != NULL});
+}
+
+/* The node looks for a slot's recorded snapshot itself, so that a failure is recorded too. */
+static void slot_verify_ready(struct api_req *r, struct manager *m)
+{
+	const struct slot_data *d;
+	struct backup_request *b;
+	const struct object *o;
+	uint64_t slot;
+
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 || api_slot_arg(r, &slot) < 0 ||
+	    control_feature_check(manager_store(m), FEATURE_VERIFICATION,
+				  CONTROL_VERIFICATION_FEATURE, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	d = store_slot_data(manager_store(m), o->id, slot);
+	if (!http_req_arg(r->http, "snapshot") && d && d->backup && d->backup->snapshot)
+		api_slot_request(r, m, (struct control_request){.op = CONTROL_SLOT_VERIFY});
+	else if ((b = backup_request_new(r, m)))
+		backup_list(b, verification_send);
+}
+
 static const struct api_route routes[] = {
 	{"GET", "/backup", api_swarm_read, API_BODY_NONE, repository_inspect_ready},
 	{"PUT", "/backup", api_swarm_read, API_BODY_JSON, enable_ready},
@@ -191,6 +257,7 @@ static const struct api_route routes[] = {
 	{"POST", "/backup/rehearse", backup_rebuild_handler, API_BODY_JSON, NULL},
 	{"GET", "/backup/snapshots", api_swarm_read, API_BODY_NONE, snapshots_ready},
 	{"POST", "/services/{id}/restore", api_swarm_read, API_BODY_NONE, slot_restore_ready},
+	{"POST", "/services/{id}/verify", api_swarm_read, API_BODY_NONE, slot_verify_ready},
 };
 
 void api_backup_add(struct api_router *r, struct api_swarm *swarm)

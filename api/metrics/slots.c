@@ -8,10 +8,11 @@
 #include "base/mem.h"
 #include "manager/manager.h"
 #include "manager/rules/repository_check.h"
-#include "model/swarm/slot_data.h"
+#include "model/swarm/verification.h"
 
 /* clang-format off */
 enum { SLOT_BACKUP_TIME, SLOT_BACKUP_SIZE, SLOT_BACKUP_FAILED, SLOT_STANDBY_AGE, SLOT_LEASE,
+       SLOT_VERIFICATION_TIME, SLOT_VERIFICATION_FAILED, SLOT_RECOVERY,
        SLOT_OPERATION /* one for each enum operation_kind */ };
 static const struct metric slot_metrics[] = {
 	[SLOT_BACKUP_TIME] = {"shoal_slot_backup_last_success_timestamp_seconds", METRIC_GAUGE,
@@ -24,6 +25,12 @@ static const struct metric slot_metrics[] = {
 		"Age of the complete standby copy, if there is one.", NULL},
 	[SLOT_LEASE] = {"shoal_slot_lease_held", METRIC_GAUGE,
 		"Whether the slot holds the lease that an automatic failover needs.", NULL},
+	[SLOT_VERIFICATION_TIME] = {"shoal_slot_verification_last_success_timestamp_seconds",
+		METRIC_GAUGE, "When a backup was last verified; 0 if none was.", NULL},
+	[SLOT_VERIFICATION_FAILED] = {"shoal_slot_verification_failed", METRIC_GAUGE,
+		"Whether the latest verification has failed.", NULL},
+	[SLOT_RECOVERY] = {"shoal_slot_recovery_seconds", METRIC_GAUGE,
+		"Time of the restore and the start in the last successful verification.", NULL},
 	[SLOT_OPERATION + OPERATION_MOVE] = {"shoal_slot_operation", METRIC_GAUGE,
 		"1 for the operation that is in progress.", "kind=\"move\""},
 	[SLOT_OPERATION + OPERATION_RESTORE] = {"shoal_slot_operation", METRIC_GAUGE,
@@ -37,6 +44,7 @@ static void slot_row_fill(double *values, const struct store *s, const struct sl
 			  int64_t now_ns)
 {
 	const struct slot_operation *op = slot_operation_of(d);
+	const struct verification_report *last = d->verification ? d->verification->success : NULL;
 
 	if (d->backup) {
 		bool lost = repository_lacks_snapshot(store_repository(s), d->backup->snapshot);
@@ -45,6 +53,12 @@ static void slot_row_fill(double *values, const struct store *s, const struct sl
 		values[SLOT_BACKUP_SIZE] = (double)d->backup->bytes;
 		values[SLOT_BACKUP_FAILED] = d->backup->error != NULL;
 	}
+	if (d->verification) {
+		values[SLOT_VERIFICATION_TIME] = last ? (double)last->verified / NS_PER_SEC : 0;
+		values[SLOT_VERIFICATION_FAILED] = d->verification->failure != NULL;
+	}
+	if (last)
+		values[SLOT_RECOVERY] = (double)(last->restore_ns + last->start_ns) / NS_PER_SEC;
 	if (d->standby)
 		values[SLOT_LEASE] = d->standby->lease.state == WRITER_LEASE_HELD;
 	if (d->standby && d->standby->taken)

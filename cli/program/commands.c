@@ -173,6 +173,10 @@ static const struct flag backup_status_flags[] = {TABLE_OR_JSON};
 static const struct flag backup_run_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Start the backup, and do not wait for it"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
+static const struct flag backup_verify_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Start the verification, and do not wait for it"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"snapshot", 0, FLAG_STRING, "ID of the snapshot (default: the slot's newest)"}};
 static const struct flag backup_restore_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Start the restore, and do not wait for it"},
 	{"from", 0, FLAG_STRING, "Use a snapshot of another SERVICE[.SLOT], which need not exist"},
@@ -443,6 +447,8 @@ static const struct command commands[] = {
 	 cli_backup_run, F(backup_run_flags), 1, 1, false},
 	{"backup status", NULL, "[OPTIONS]", "Show the repository and the leader's latest work on it",
 	 cli_backup_status, F(backup_status_flags), 0, 0, false},
+	{"backup verify", NULL, "[OPTIONS] SERVICE[.SLOT]", "Restore a snapshot, and start an isolated container on it",
+	 cli_backup_verify, F(backup_verify_flags), 1, 1, false},
 
 	{"config create", NULL, "[OPTIONS] CONFIG file|-", "Create a config from a file or STDIN as content",
 	 cli_config_create, F(config_create_flags), 2, 2, false},

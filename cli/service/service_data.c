@@ -6,6 +6,7 @@
 #include "cli/format/listing.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
+#include "model/swarm/verification.h"
 
 /* Starts a move, or else `failover`, and follows it unless --detach is given. `node` may be NULL.
  */
@@ -83,6 +84,9 @@ static const struct column data_columns[] = {
 	{"Lease", "LEASE", true},
 	{"LastBackup", "LAST BACKUP", true},
 	{"NextBackup", "NEXT BACKUP", false},
+	{"LastVerified", "VERIFIED", true},
+	{"NextVerification", "NEXT VERIFICATION", false},
+	{"RecoveryTime", "RECOVERY TIME", false},
 	{"Operation", "OPERATION", true},
 	{"Error", "ERROR", true},
 };
@@ -95,6 +99,8 @@ static void error_cell(json_t *row, const struct slot_view *v)
 	const struct slot_data *d = &v->d;
 	const struct slot_standby *s = d->standby ? d->standby : &(struct slot_standby){0};
 	const struct slot_operation *op = d->operation ? d->operation : &(struct slot_operation){0};
+	const struct slot_verification *run =
+		d->verification ? d->verification : &(struct slot_verification){0};
 	auto_free char *late = xasprintf(PREDATES_STOP ": %s", str_or_empty(s->error));
 	const char *all[][2] = {
 		{"volumes", d->error},
@@ -103,9 +109,11 @@ static void error_cell(json_t *row, const struct slot_view *v)
 		{"backup", d->backup ? d->backup->error : NULL},
 		{"backup", v->snapshot_missing ? "the latest snapshot has vanished" : NULL},
 		{"backup", v->damaged ? "the repository is damaged" : NULL},
+		{"verification", run->failure},
 		{"standby", s->error && standby_predates_stop(s) ? late : s->error},
 		{"standby", s->obstacle},
 		{"lease", s->lease.error},
+		{"verification", run->older ? NULL : run->error},
 		{"standby", standby_predates_stop(s) ? PREDATES_STOP : NULL},
 		{operation_kind_names[op->kind], op->error}};
 
@@ -116,6 +124,26 @@ static void error_cell(json_t *row, const struct slot_view *v)
 			return;
 		}
 	}
+}
+
+static void verification_cells(json_t *row, const struct slot_view *view)
+{
+	const struct slot_verification *v = view->d.verification;
+	const struct verification_report *last = v ? v->success : NULL;
+	char next[TEXT_SHORT];
+
+	time_local(view->next_verification, next);
+	cell_text(row, "NextVerification", view->next_verification ? next : NULL);
+	if (v && v->failure)
+		cell_text(row, "LastVerified", "failed");
+	else if (last)
+		cell_format(row, "LastVerified", "%s ago",
+			    age_text(view->now - last->verified).text);
+	else if (v || view->d.backup)
+		cell_text(row, "LastVerified", "never");
+	if (last) /* rounded up to whole seconds */
+		cell_text(row, "RecoveryTime",
+			  age_text(last->restore_ns + last->start_ns + NS_PER_SEC - 1).text);
 }
 
 static void data_row_fill(json_t *row, const struct slot_view *v)
@@ -150,6 +178,9 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 	cell_text(row, "NextBackup", v->next_backup ? next : NULL);
 	if (backup && backup->running && !slot_operation_of(&v->d)) {
 		cell_take(row, "Operation", volume_progress_text("backup", &backup->progress));
+	} else if (slot_verification_of(&v->d) && !slot_operation_of(&v->d)) {
+		cell_take(row, "Operation",
+			  volume_progress_text("verification", &v->d.verification->progress));
 	} else if (restoring && !op->to) {
 		cell_text(row, "Operation", "restore: waiting for a node");
 	} else if (op) {
@@ -161,6 +192,7 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 		cell_format(row, "Operation", "%s%s%s: %s", operation_kind_names[op->kind],
 			    op->to ? " to " : "", slot_view_node(v, op->to), phase);
 	}
+	verification_cells(row, v);
 	error_cell(row, v);
 }
 

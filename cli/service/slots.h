@@ -36,6 +36,9 @@ int recovery_request(struct cli *c, const struct recovery *r, struct buf *path, 
 int operation_follow(struct cli *c, const struct slot_view *slot, const char *id, bool quiet,
 		     struct err *e);
 int backup_follow(struct cli *c, const char *service, const char *id, bool quiet, struct err *e);
+/* Likewise for a verification. It returns 0 if that has succeeded. */
+int verification_follow(struct cli *c, const struct slot_view *slot, const char *id, bool quiet,
+			struct err *e);
 
 /* Returns a phase or a backup with its progress, such as "copying 1.2GB of 5GB". Free it. */
 char *volume_progress_text(const char *what, const struct volume_progress *p);

@@ -15,6 +15,7 @@
 #include "cli/service/slots.h"
 #include "cli/text.h"
 #include "model/problem/reason.h"
+#include "model/swarm/verification.h"
 #include "model/value/volume_kept.h"
 
 /* How long a slot must lack a placed task to count as stuck. */
@@ -358,4 +359,77 @@ int backup_follow(struct cli *c, const char *service, const char *id, bool quiet
 	struct follower x = {.c = c, .service = service, .id = id, .quiet = quiet};
 
 	return follower_run(&x, backup_step, "backup", e);
+}
+
+/* ---- Verifications ---- */
+
+static const char *check_describe(const char *check)
+{
+	static const char *const texts[][2] = {
+		{VERIFICATION_CHECK_HEALTH, "the health check has passed"},
+		{VERIFICATION_CHECK_READINESS, "the readiness probe has passed"},
+		{VERIFICATION_CHECK_COMMAND, "the verification command has passed"},
+		{VERIFICATION_CHECK_RUNNING,
+		 "the container has kept running, but nothing has checked its data; add a health "
+		 "check or shoal.backup.verify.command"}};
+
+	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+		if (str_same(check, texts[i][0]))
+			return texts[i][1];
+	return check;
+}
+
+static void report_show(struct follower *x, const char *name, const struct verification_report *r)
+{
+	const int64_t durations[] = {r->restore_ns + r->start_ns, r->restore_ns, r->start_ns};
+	char size[TEXT_SHORT], texts[ARRAY_LEN(durations)][DURATION_TEXT_MAX];
+
+	STRS_EACH (target, &r->omitted)
+		follower_print(x, x->c->out, "%s: ran without %s, which is not in the backup", name,
+			       target);
+	STRS_EACH (check, &r->checks)
+		follower_print(x, x->c->out, "%s: %s", name, check_describe(check));
+	size_human((double)r->bytes, 3, size);
+	for (size_t i = 0; i < ARRAY_LEN(durations); i++)
+		duration_format(durations[i] / NS_PER_MS * NS_PER_MS, texts[i]);
+	follower_print(
+		x, x->c->out,
+		"%s: verified snapshot %.8s (%s); a recovery takes %s (restore %s, start %s)", name,
+		str_or_empty(r->snapshot), size, texts[0], texts[1], texts[2]);
+}
+
+static int verification_poll(struct follower *x, const struct list_slot_view *slots, struct err *e)
+{
+	LIST_EACH (view, &slots->list) {
+		auto_free char *name = slot_data_id(view->d.service_name, view->d.slot);
+		const struct slot_verification *v = view->d.verification;
+
+		if (view->d.slot != x->slot || !v || !str_same(v->run, x->id))
+			continue;
+		if (v->running && v->activity)
+			follower_show(x, name, v->activity, &v->progress);
+		if (v->running)
+			return 0;
+		if (!v->report) {
+			follower_print(x, x->c->err, "%s: %s", name, str_or_empty(v->error));
+			return err_set(e, -EIO, "the backup of %s is not verified", name);
+		}
+		report_show(x, name, v->report);
+		return 1;
+	}
+	return err_set(e, -EIO,
+		       "the verification's result is unknown, because another one has followed it, "
+		       "or the service or the repository was removed: see `shoal service data`");
+}
+
+int verification_follow(struct cli *c, const struct slot_view *slot, const char *id, bool quiet,
+			struct err *e)
+{
+	struct follower x = {.c = c,
+			     .service = slot->d.service ? slot->d.service : slot->d.service_name,
+			     .id = id,
+			     .slot = slot->d.slot,
+			     .quiet = quiet};
+
+	return follower_run(&x, verification_poll, "verification", e);
 }

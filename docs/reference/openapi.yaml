@@ -861,6 +861,29 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/verify:
+    post:
+      operationId: ServiceVerify
+      summary: Restore a slot's snapshot into scratch volumes, and start an isolated container on them
+      description: The response's ID becomes `Verification.RunID` of the slot in `GET /slots`, which shows the result.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/Slot"
+        - name: snapshot
+          in: query
+          description: The ID or ID prefix of a snapshot of this slot. By default it is the latest one.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The verification has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SlotRequestResult"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
   /backup:
     get:
       operationId: BackupInspect
@@ -3355,6 +3378,8 @@ components:
         NextBackupAt: {type: string, format: date-time}
         RepositoryDamaged: {type: boolean, description: Its backups may not be restorable.}
         SnapshotMissing: {type: boolean, description: A check has not found its latest snapshot.}
+        Verification: {$ref: "#/components/schemas/SlotVerification"}
+        NextVerificationAt: {type: string, format: date-time}
         Leftovers:
           type: array
           description: Copies that former nodes have yet to rename or delete.
@@ -3367,6 +3392,37 @@ components:
               TakenAt: {type: string, format: date-time, description: Of a standby copy that a failover could still use.}
         Hostnames: {$ref: "#/components/schemas/StringMap"}
         ReadAt: {type: string, format: date-time, description: The time by the manager's clock.}
+    SlotVerification:
+      type: object
+      description: The slot's latest verification, and the outcomes for its latest snapshots.
+      required: [Running, Progress]
+      properties:
+        RunID: {type: string}
+        Running: {type: boolean}
+        Snapshot: {type: string}
+        Older: {type: boolean, description: "The snapshot is not the slot's latest, so the run changes neither `LastSuccess` nor `Failure`."}
+        StartedAt: {type: string, format: date-time}
+        EndedAt: {type: string, format: date-time}
+        Progress: {$ref: "#/components/schemas/SlotProgress"}
+        Activity: {type: string, description: What the run is doing or waiting for.}
+        Error: {type: string, description: Why the run has failed or was interrupted.}
+        Report: {$ref: "#/components/schemas/VerificationReport"}
+        LastSuccess: {$ref: "#/components/schemas/VerificationReport"}
+        Failure: {type: string, description: "Why a run after `LastSuccess` has failed. An interrupted run does not count."}
+    VerificationReport:
+      type: object
+      description: What a successful verification has shown.
+      required: [Snapshot, History, TakenAt, VerifiedAt, Bytes, RestoreDuration, StartDuration, Checks]
+      properties:
+        Snapshot: {type: string}
+        History: {type: string}
+        TakenAt: {type: string, format: date-time}
+        VerifiedAt: {type: string, format: date-time}
+        Bytes: {type: integer, format: int64}
+        RestoreDuration: {type: integer, format: int64, description: In nanoseconds.}
+        StartDuration: {type: integer, format: int64, description: Nanoseconds from then until the application was ready.}
+        Checks: {type: array, items: {type: string, enum: [health, readiness, command, running]}}
+        OmittedMounts: {type: array, items: {type: string}, description: The targets of the mounts that were empty or absent.}
     SlotOperation:
       type: object
       description: The slot's latest move, restore or failover. It is listed for a day after its end.

@@ -147,9 +147,11 @@ static int protection_change_check(const struct access_token *t, const struct st
 	const struct task *task;
 	struct store_walk w;
 
-	if (volume && (runs || label_is_new(old, svc, BACKUP_LABEL) ||
-		       label_is_new(old, svc, STANDBY_LABEL) ||
-		       label_is_new(old, svc, STANDBY_FAILOVER_LABEL)))
+	if (volume &&
+	    (runs || label_is_new(old, svc, BACKUP_LABEL) || label_is_new(old, svc, VERIFY_LABEL) ||
+	     label_is_new(old, svc, VERIFY_COMMAND_LABEL) ||
+	     label_is_new(old, svc, STANDBY_LABEL) ||
+	     label_is_new(old, svc, STANDBY_FAILOVER_LABEL)))
 		return change_refuse(
 			t, &svc->o,
 			"an admin deployed it, so no node has checked that the volumes "
@@ -170,8 +172,8 @@ static int protection_change_check(const struct access_token *t, const struct st
 }
 
 /*
- * Checks the new spec. A rollback keeps the backup command, which needs no grant because the token
- * has not chosen it. A request that names the command was checked before its builder ran.
+ * Checks the new spec. A rollback keeps the commands of backups, which need no grant because the
+ * token has not chosen them. A request that names one was checked before its builder ran.
  */
 static int changed_spec_check(const struct access_token *t, const struct store *s,
 			      const struct service *old, const struct service *svc, struct err *e)
@@ -179,10 +181,12 @@ static int changed_spec_check(const struct access_token *t, const struct store *
 	CLEANUP(strmap_done) struct strmap labels = {0};
 	struct service_spec spec = svc->spec; /* shallow copy */
 
-	if (old && strmap_get(&spec.labels, BACKUP_COMMAND_LABEL) &&
-	    !label_is_new(old, svc, BACKUP_COMMAND_LABEL)) {
+	if (old && (strmap_get(&spec.labels, BACKUP_COMMAND_LABEL) ||
+		    strmap_get(&spec.labels, VERIFY_COMMAND_LABEL))) {
 		LIST_EACH (label, &svc->spec.labels)
-			if (!str_same(label->key, BACKUP_COMMAND_LABEL))
+			if ((!str_same(label->key, BACKUP_COMMAND_LABEL) &&
+			     !str_same(label->key, VERIFY_COMMAND_LABEL)) ||
+			    label_is_new(old, svc, label->key))
 				strmap_set(&labels, label->key, label->value);
 		spec.labels = labels;
 	}

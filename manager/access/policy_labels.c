@@ -206,6 +206,11 @@ static int backup_command_check(struct policy *p, const struct strmap *labels)
 	return policy_need(p, "[" BACKUP_COMMAND_LABEL "]", GRANT_EXEC, NULL);
 }
 
+static int verify_command_check(struct policy *p, const struct strmap *labels)
+{
+	return policy_need(p, "[" VERIFY_COMMAND_LABEL "]", GRANT_EXEC, NULL);
+}
+
 /* The checks of the labels with LABEL_TOKEN_CHECKED. Such a label is denied if it has none. */
 static const struct {
 	const char *name;
@@ -218,6 +223,7 @@ static const struct {
 	{DEVICES_LABEL, rights_check},
 	{PRIVILEGED_LABEL, rights_check},
 	{USERNS_LABEL, userns_opt_out_check},
+	{VERIFY_COMMAND_LABEL, verify_command_check},
 };
 
 static int policy_label(struct policy *p, const struct strmap *labels, const char *name, int scope)

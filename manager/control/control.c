@@ -124,6 +124,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_SLOT_FAILOVER] = control_slot_failover,
 	[CONTROL_SLOT_BACKUP] = control_slot_backup,
 	[CONTROL_SLOT_CANCEL] = control_slot_cancel,
+	[CONTROL_SLOT_VERIFY] = control_slot_verify,
 	[CONTROL_VOLUME_RESULTS] = control_volume_results,
 	[CONTROL_REPOSITORY_SET] = control_repository_set,
 	[CONTROL_REPOSITORY_PASSWORD] = control_repository_password,

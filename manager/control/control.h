@@ -92,6 +92,7 @@ enum control_op {
 	CONTROL_IMAGE_FOLLOW = 115,    /* replaces `follow` of service `id`, at exactly `version` */
 	CONTROL_RETENTION_FOUND = 120, /* `force`: service `id` has snapshots from before it */
 	CONTROL_RETENTION_HOUR = 121,  /* the leader has counted an hour of all delays */
+	CONTROL_SLOT_VERIFY = 130,     /* as SLOT_RESTORE; `force`: the user chose `snapshot` */
 	CONTROL_OP_MAX
 };
 
@@ -270,6 +271,8 @@ int control_slot_move(struct control *c, const struct control_request *r, struct
 int control_slot_restore(struct control *c, const struct control_request *r, struct err *e);
 int control_slot_failover(struct control *c, const struct control_request *r, struct err *e);
 int control_slot_backup(struct control *c, const struct control_request *r, struct err *e);
+int control_slot_verify(struct control *c, const struct control_request *r, struct err *e);
+#define CONTROL_VERIFICATION_FEATURE "verifying a backup"
 int control_slot_cancel(struct control *c, const struct control_request *r, struct err *e);
 int control_volume_results(struct control *c, const struct control_request *r, struct err *e);
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e);

@@ -62,6 +62,7 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	case CONTROL_SLOT_FAILOVER:
 	case CONTROL_SLOT_BACKUP:
 	case CONTROL_SLOT_CANCEL:
+	case CONTROL_SLOT_VERIFY:
 	case CONTROL_PLAN_CHECK:
 		return KIND_SERVICE;
 	case CONTROL_NETWORK_CREATE:
@@ -171,7 +172,8 @@ static int request_precheck(const struct control *c, struct control_request *r, 
 		return service_update_precheck(c, r, (const struct service *)o, e);
 	/* These leave the service unchanged, but start its tasks or run its backup command. */
 	if (r->op == CONTROL_SLOT_MOVE || r->op == CONTROL_SLOT_RESTORE ||
-	    r->op == CONTROL_SLOT_FAILOVER || r->op == CONTROL_SLOT_BACKUP)
+	    r->op == CONTROL_SLOT_FAILOVER || r->op == CONTROL_SLOT_BACKUP ||
+	    r->op == CONTROL_SLOT_VERIFY)
 		return policy_service_check(c->token, c->view, &((const struct service *)o)->spec,
 					    e);
 	return 0;

@@ -40,6 +40,7 @@ static const struct audited {
 	[CONTROL_SLOT_FAILOVER] = {KIND_SLOT_DATA, 200, "ServiceFailover", NULL},
 	[CONTROL_SLOT_BACKUP] = {KIND_SLOT_DATA, 200, "ServiceBackup", NULL},
 	[CONTROL_SLOT_CANCEL] = {KIND_SLOT_DATA, 200, "ServiceCancel", NULL},
+	[CONTROL_SLOT_VERIFY] = {KIND_SLOT_DATA, 200, "ServiceVerify", NULL},
 	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate", NULL},
 	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete", NULL},
 	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate", NULL},
@@ -109,11 +110,14 @@ static void service_describe(const struct service *old, const struct service *cu
 static void slot_describe(const struct control_request *r, const struct slot_data *d,
 			  struct buf *ret)
 {
-	bool begins = r->op != CONTROL_SLOT_BACKUP && r->op != CONTROL_SLOT_CANCEL;
+	bool begins = r->op != CONTROL_SLOT_BACKUP && r->op != CONTROL_SLOT_CANCEL &&
+		      r->op != CONTROL_SLOT_VERIFY;
 
 	item_if(ret, !r->slot, "all slots");
 	if (r->slot)
 		(void)buf_addf(item(ret), "slot %" PRIu64, r->slot);
+	if (r->op == CONTROL_SLOT_VERIFY && r->snapshot)
+		(void)buf_addf(item(ret), "snapshot %s", r->snapshot);
 	if (begins && d->operation->to)
 		(void)buf_addf(ret, " to node %s", d->operation->to);
 	if (begins && d->operation->snapshot)

@@ -282,7 +282,8 @@ bool request_is_partial(const struct slot_request *x, uint64_t slot)
 	bool ret;
 
 	if (!x->r->kept)
-		return x->r->op == CONTROL_SLOT_BACKUP || x->r->op == CONTROL_SLOT_RESTORE;
+		return x->r->op == CONTROL_SLOT_BACKUP || x->r->op == CONTROL_SLOT_RESTORE ||
+		       x->r->op == CONTROL_SLOT_VERIFY;
 	if (!suffix || kept_node_find(x, &n, NULL) < 0 || !node_reports_volume(s, n, x->r->kept))
 		return false;
 	d = slot_data_new(s, x->svc, slot, x->c->now_ns);

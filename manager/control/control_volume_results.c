@@ -8,9 +8,11 @@
 #include <limits.h>
 
 #include "base/clock.h"
+#include "base/limits/swarm/verification.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/control/control.h"
+#include "model/swarm/verification.h"
 #include "model/wire/volume_order.h"
 
 struct recording {
@@ -156,6 +158,43 @@ static void backup_record(const struct recording *x, struct slot_backup *b)
 	slot_backup_end(b, error, x->now_ns);
 }
 
+#define DURATION_MAX_NS (365 * 86400 * NS_PER_SEC) /* so that sums cannot overflow */
+
+static void names_record(const struct strs *from, struct strs *ret)
+{
+	for (size_t i = 0; i < MIN_OF(from->n, (size_t)LIMIT_VERIFICATION_NAMES); i++)
+		*LIST_ADD(ret) = xstrndup(from->v[i], NAME_MAX);
+}
+
+/* Returns a copy of the node's report whose size is limited. */
+static struct verification_report *report_record(const struct verification_report *from,
+						 const char *snapshot)
+{
+	struct verification_report *ret = xcalloc(1, sizeof *ret);
+
+	ret->snapshot = xstrdup(snapshot);
+	ret->history = xstrndup(str_or_empty(from->history), ID_HOST_LEN);
+	ret->taken = from->taken;
+	ret->bytes = from->bytes;
+	ret->restore_ns = MIN_OF(MAX_OF(from->restore_ns, (int64_t)0), DURATION_MAX_NS);
+	ret->start_ns = MIN_OF(MAX_OF(from->start_ns, (int64_t)0), DURATION_MAX_NS);
+	names_record(&from->checks, &ret->checks);
+	names_record(&from->omitted, &ret->omitted);
+	return ret;
+}
+
+static void verification_record(const struct recording *x, struct slot_verification *v)
+{
+	auto_free char *error = NULL;
+
+	progress_record(x, &v->progress);
+	error_record(x, x->r->outcome == ORDER_RUNNING ? &v->activity : &error);
+	if (x->r->outcome == ORDER_SUCCEEDED && x->r->report)
+		verification_succeed(v, report_record(x->r->report, v->snapshot), x->now_ns);
+	else if (x->r->outcome != ORDER_RUNNING)
+		verification_fail(v, error ? error : "its node sent no report", x->now_ns);
+}
+
 static void result_record(const struct recording *x, struct slot_data *d)
 {
 	if (slot_operation_of(d))
@@ -166,6 +205,9 @@ static void result_record(const struct recording *x, struct slot_data *d)
 	}
 	if (d->backup && d->backup->running && result_is_for(x, d->backup->run, d->node))
 		backup_record(x, d->backup);
+	if (slot_verification_of(d) &&
+	    result_is_for(x, d->verification->run, d->verification->node))
+		verification_record(x, d->verification);
 	LIST_EACH (left, &d->cleanups) {
 		if (!result_is_for(x, left->id, left->node))
 			continue;

@@ -18,6 +18,7 @@
 #include "manager/rules/slot_volumes.h"
 #include "model/service/mount.h"
 #include "model/swarm/service.h"
+#include "model/swarm/verification.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
 #include "scheduler/scheduler.h"
@@ -443,8 +444,15 @@ static int cancel_build(struct slot_request *x, struct err *e)
 		slot_backup_end(x->d->backup, "it was cancelled", x->c->now_ns);
 		return 0;
 	}
+	if (!op && slot_verification_of(x->d)) {
+		x->d->verification->retries = 0;
+		verification_interrupt(x->d->verification, "it was cancelled", x->c->now_ns);
+		return 0;
+	}
 	if (!op)
-		return err_set(e, -EINVAL, "no move, restore, failover or backup is in progress");
+		return err_set(
+			e, -EINVAL,
+			"no move, restore, failover or backup is in progress, and no verification");
 	if (operation_is_irrevocable(op))
 		return err_set(e, -EBUSY,
 			       "node %.64s may already have replaced the volumes; wait for it",

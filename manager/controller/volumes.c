@@ -14,6 +14,7 @@
 #include "manager/rules/stack_expiry.h"
 #include "manager/rules/maintenance.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/verification.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
@@ -43,7 +44,7 @@ static bool member_is_busy(const struct slot_step *x)
 
 /* ---- Backups ---- */
 
-static bool slot_has_wanted_task(const struct slot_step *x)
+bool slot_has_wanted_task(const struct slot_step *x)
 {
 	const struct task *t;
 	struct store_walk w;
@@ -155,6 +156,9 @@ static void takeover_step(struct slot_step *x)
 	}
 	if (d->backup && d->backup->running)
 		slot_backup_end(d->backup, "the swarm's state was restored", x->step->now_ns);
+	if (slot_verification_of(d))
+		verification_interrupt(d->verification, "the swarm's state was restored",
+				       x->step->now_ns);
 	standby_reset(x, false);
 	while (d->cleanups.n)
 		slot_cleanup_remove(d, d->cleanups.v);
@@ -244,6 +248,7 @@ static void slot_examine(struct slot_step *x)
 	}
 	last_copy_step(x);
 	backup_step(x, was);
+	verification_step(x);
 	cleanups_step(x);
 }
 
@@ -287,7 +292,8 @@ static void volumes_slot_step(struct controller_volumes *c, struct controller_st
 	slot_examine(&x);
 	if (x.wake_ns != INT64_MAX)
 		wakes_set(&c->wakes, id, x.wake_ns);
-	needed = x.d->operation || x.d->standby || x.d->backup || x.d->cleanups.n;
+	needed = x.d->operation || x.d->standby || x.d->backup || x.d->verification ||
+		 x.d->cleanups.n;
 	if (needed && !old) {
 		changes_create(step->out, &x.d->o);
 	} else if (needed && !table_equal(&slot_data_table, old, x.d)) {
@@ -450,6 +456,9 @@ static void volumes_data_event(struct controller *controller, const struct store
 		(void)idset_remove(&c->held, d->o.id);
 	if (d->standby && d->standby->node)
 		(void)idset_add(&c->hosts, d->standby->node);
+	/* Another verification may be waiting for the end of this one. */
+	c->all |= old && old->verification && old->verification->node &&
+		  !(cur && cur->verification && cur->verification->node);
 	members_touch(c, d);
 	if (cur)
 		(void)idset_add(&c->dirty, cur->o.id);

@@ -22,6 +22,11 @@ struct slot_step {
 	int64_t wake_ns;           /* when to examine the slot again even without events */
 };
 
+/* ---- volumes.c ---- */
+
+/* Returns whether the slot has a task, because its service is not scaled below it. */
+bool slot_has_wanted_task(const struct slot_step *x);
+
 /* ---- volumes_nodes.c ---- */
 
 /* Returns a new ID after `prefix`. The caller frees it. */
@@ -94,3 +99,8 @@ void group_bind(const struct slot_step *x, const struct slot_operation *op);
 /* ---- volumes_operation.c ---- */
 
 void operation_step(struct slot_step *x, struct slot_operation *op);
+
+/* ---- volumes_verification.c ---- */
+
+/* Schedules, starts or interrupts the verification of the slot's backup. */
+void verification_step(struct slot_step *x);

@@ -142,6 +142,14 @@ static const struct {
 					      false},
 	[PROBLEM_BACKUP_OVERDUE] = {"backup-overdue",
 				    "Fix the cause, and then run `shoal backup run`.", false},
+	[PROBLEM_VERIFICATION_FAILED] =
+		{"verification-failed",
+		 "Fix the cause, and then run `shoal backup run` and `shoal "
+		 "backup verify`.",
+		 false},
+	[PROBLEM_VERIFICATION_OVERDUE] = {"verification-overdue",
+					  "Fix the cause, and then run `shoal backup verify`.",
+					  false},
 	[PROBLEM_BACKUP_FAILED] = {"backup-failed",
 				   "Fix the cause, and then run `shoal backup run`. An admin sets "
 				   "the repository with `shoal backup enable`.",

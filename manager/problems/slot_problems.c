@@ -11,6 +11,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/problems/verification_problems.h"
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/maintenance.h"
@@ -220,6 +221,7 @@ static void slot_check(void *arg, const struct slot_view *v)
 	x->v = v;
 	if (v->wanted) {
 		backup_check(x);
+		verification_problems(x->store, x->svc, v, x->sink);
 		failover_check(x, v->d.operation);
 		installation_check(x, v->d.operation);
 	}

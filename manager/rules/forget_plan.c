@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "manager/rules/image_backups.h"
 #include "model/swarm/snapshot_retention.h"
+#include "model/swarm/verification.h"
 
 static const struct forget_slot state_retention = {.keep = {.last = 10, .daily = 14, .monthly = 6}};
 
@@ -48,6 +49,8 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 
 		if (op && op->snapshot)
 			strs_add(&p->spared, op->snapshot);
+		if (slot_verification_of(d) && d->verification->snapshot)
+			strs_add(&p->spared, d->verification->snapshot);
 		if (!latest)
 			continue;
 		strs_add(&p->spared, latest);

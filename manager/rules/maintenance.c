@@ -11,6 +11,7 @@
 #include "manager/rules/repository_keys.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
+#include "model/swarm/verification.h"
 #include "model/value/labels.h"
 
 #define PERIOD_NS (LIMIT_MAINTENANCE_PERIOD_S * NS_PER_SEC)
@@ -91,6 +92,7 @@ bool maintenance_repository_is_busy(const struct store *s)
 		const struct slot_operation *op = slot_operation_of(d);
 
 		if ((d->backup && d->backup->running) ||
+		    (d->verification && d->verification->node) ||
 		    (op && op->kind == OPERATION_RESTORE && op->phase == OPERATION_COPYING &&
 		     op->to && !op->done))
 			return true;

@@ -8,6 +8,7 @@
 #include "manager/rules/repository_check.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/swarm/service.h"
+#include "model/swarm/verification.h"
 #include "model/value/backup_labels.h"
 
 static void hostname_add(const struct store *s, struct slot_view *v, const char *node)
@@ -104,6 +105,10 @@ unsigned service_slots_visit(const struct store *s, const struct service *svc, i
 				       .wanted = wanted[slot],
 				       .now = now_ns,
 				       .next_backup = wanted[slot] && next != INT64_MAX ? next : 0};
+		if (wanted[slot] && d->verification && d->verification->scheduled) {
+			next = verification_next_ns(&svc->spec.labels, d->verification->since);
+			v.next_verification = next != INT64_MAX ? next : 0;
+		}
 		group_state_borrow(s, &v.d);
 		view_visit(s, v, visit, arg);
 		if (made)

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/verification_order.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 
@@ -274,6 +275,24 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	repository_add(x);
 }
 
+/* The controller ends a verification whose order cannot be created. */
+static void verification_orders(const struct deriving *x, const struct slot_verification *v)
+{
+	auto_free char *copy = xasprintf(VERIFICATION_COPY_PREFIX "%s", v->run);
+	struct verification_order *details;
+	struct volume_order *o;
+
+	if (!str_same(v->node, x->node) ||
+	    verification_order_new(x->store, x->svc, v, &details, NULL) < 0)
+		return;
+	o = order_add(x, v->node, ORDER_VERIFY, v->run, copy);
+	order_volumes_set(x, o, slot_own_volumes);
+	o->snapshot = xstrdup(v->snapshot);
+	o->command = xstrdup(strmap_get(&x->svc->spec.labels, VERIFY_COMMAND_LABEL));
+	o->verification = details;
+	repository_add(x);
+}
+
 static void cleanup_order(const struct deriving *x, const struct slot_cleanup *left)
 {
 	enum volume_action action = left->kind == CLEANUP_STANDBY   ? ORDER_DISCARD
@@ -316,6 +335,8 @@ void volume_orders_derive(const struct store *s, const char *node, struct volume
 			standby_orders(&x, x.d->standby);
 		if (x.d->backup && x.svc)
 			backup_orders(&x, x.d->backup);
+		if (slot_verification_of(x.d) && x.d->verification->run && x.svc)
+			verification_orders(&x, x.d->verification);
 		LIST_EACH (left, &x.d->cleanups)
 			cleanup_order(&x, left);
 	}
@@ -325,7 +346,8 @@ void slot_data_nodes(const struct slot_data *d, void (*fn)(void *arg, const char
 {
 	const struct slot_operation *op = slot_operation_of(d);
 	const char *const nodes[] = {d->node, op ? op->from : NULL, op ? op->to : NULL,
-				     d->standby ? d->standby->node : NULL};
+				     d->standby ? d->standby->node : NULL,
+				     d->verification ? d->verification->node : NULL};
 
 	for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
 		if (nodes[i])

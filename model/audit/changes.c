@@ -63,7 +63,7 @@ static bool label_is_public(const char *key)
 {
 	return strcmp(key, LABEL_STACK) == 0 ||
 	       (text_begins(key, "shoal.") && !strstr(key, ".health.") && !strstr(key, ".ready.") &&
-		strcmp(key, BACKUP_COMMAND_LABEL) != 0);
+		strcmp(key, BACKUP_COMMAND_LABEL) != 0 && strcmp(key, VERIFY_COMMAND_LABEL) != 0);
 }
 
 /* Accepts the options of volume, log and network drivers that hold no password. */

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "model/swarm/verification.h"
 
 const char *const operation_kind_names[] = {"move", "restore", "failover"};
 const char *const operation_phase_names[] = {"copying",    "stopping",  "finishing",
@@ -156,6 +157,7 @@ static const struct field slot_data_fields[] = {
 	FIELD_STRS(T, 22, spared, NULL, 0),
 	FIELD_STRS(T, 30, borrowed, NULL, 0),
 	FIELD_LIST(T, 31, members, "SharedWith", FIELD_OMIT, slot_member),
+	FIELD_PTR(T, 40, verification, "Verification", FIELD_OMIT, slot_verification),
 };
 #undef T
 TABLE_DEFINE(slot_data, slot_data_fields, TABLE_REST(slot_data));

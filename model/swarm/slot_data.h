@@ -205,6 +205,7 @@ struct slot_data {
 	struct slot_operation *operation; /* the latest one, or NULL */
 	struct slot_standby *standby;     /* NULL without the label */
 	struct slot_backup *backup;       /* NULL without the label or a run */
+	struct slot_verification *verification; /* likewise; see verification.h */
 	LIST_OF(struct slot_cleanup) cleanups;
 	struct strs spared; /* of an expired stack: the volumes that stay despite their mark */
 	struct table_rest *rest;

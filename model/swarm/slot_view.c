@@ -4,6 +4,7 @@
 #include "model/swarm/slot_view.h"
 
 #include "base/mem.h"
+#include "model/swarm/verification.h"
 
 #define T struct slot_view
 static const struct field slot_view_fields[] = {
@@ -25,6 +26,8 @@ static const struct field slot_view_fields[] = {
 	FIELD_TIME(T, 0, next_backup, "NextBackupAt", FIELD_OMIT),
 	FIELD_BOOL(T, 0, damaged, "RepositoryDamaged", FIELD_OMIT),
 	FIELD_BOOL(T, 0, snapshot_missing, "SnapshotMissing", FIELD_OMIT),
+	FIELD_PTR(T, 0, d.verification, "Verification", FIELD_OMIT, slot_verification),
+	FIELD_TIME(T, 0, next_verification, "NextVerificationAt", FIELD_OMIT),
 	FIELD_LIST(T, 0, d.cleanups, "Leftovers", FIELD_OMIT, slot_cleanup),
 	FIELD_STRMAP(T, 0, hostnames, "Hostnames", 0),
 	FIELD_TIME(T, 0, now, "ReadAt", 0),

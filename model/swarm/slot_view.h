@@ -15,6 +15,7 @@ struct slot_view {
 	int64_t now;             /* the manager's time, against which the others are to be read */
 	int64_t standby_age;     /* in ns; 0 without a complete copy */
 	int64_t next_backup;     /* 0 if none is scheduled */
+	int64_t next_verification; /* likewise */
 	bool damaged;            /* it has backups, and a check has found the repository damaged */
 	bool snapshot_missing;   /* a check has not found its latest snapshot */
 };

@@ -72,11 +72,12 @@ static int sticky_require(const struct strmap *labels, const char *name, struct 
 		       name);
 }
 
-static int backup_schedule_read(const struct strmap *labels, struct cron *ret,
+/* Reads the schedule in the label `name`, and the time zone that both schedules share. */
+static int backup_schedule_read(const struct strmap *labels, const char *name, struct cron *ret,
 				const struct zone **ret_zone, struct err *e)
 {
-	if (cron_parse(str_or_empty(strmap_get(labels, BACKUP_LABEL)), ret, e) < 0)
-		return err_wrap(e, "label " BACKUP_LABEL);
+	if (cron_parse(str_or_empty(strmap_get(labels, name)), ret, e) < 0)
+		return err_wrap(e, "label %s", name);
 	if (zone_find(strmap_get(labels, BACKUP_ZONE_LABEL), ret_zone, e) < 0)
 		return err_set(e, -EINVAL,
 			       "label " BACKUP_ZONE_LABEL ": unknown time zone \"%.64s\"; use an "
@@ -85,22 +86,33 @@ static int backup_schedule_read(const struct strmap *labels, struct cron *ret,
 	return 0;
 }
 
+static int command_label_check(const struct strmap *labels, const char *name, struct err *e)
+{
+	const char *command = strmap_get(labels, name);
+
+	if (command && (!*command || strlen(command) > LIMIT_BACKUP_COMMAND))
+		return err_set(e, -EINVAL,
+			       "label %s: it must have 1 to %d bytes; put a longer script into the "
+			       "image or a config",
+			       name, LIMIT_BACKUP_COMMAND);
+	return 0;
+}
+
 int backup_labels_check(const struct strmap *labels, struct err *e)
 {
-	const char *command = strmap_get(labels, BACKUP_COMMAND_LABEL);
 	const struct zone *zone;
 	struct retention keep;
 	struct cron cron;
 
-	if (backup_schedule_read(labels, &cron, &zone, e) < 0)
+	if (backup_schedule_read(labels, BACKUP_LABEL, &cron, &zone, e) < 0 ||
+	    (strmap_get(labels, VERIFY_LABEL) &&
+	     backup_schedule_read(labels, VERIFY_LABEL, &cron, &zone, e) < 0))
 		return -EINVAL;
 	if (retention_parse(label_text(labels, BACKUP_KEEP_LABEL), &keep, e) < 0)
 		return err_wrap(e, "label " BACKUP_KEEP_LABEL);
-	if (command && (!*command || strlen(command) > LIMIT_BACKUP_COMMAND))
-		return err_set(e, -EINVAL,
-			       "label " BACKUP_COMMAND_LABEL ": it must have 1 to %d bytes; put a "
-			       "longer script into the image or a config",
-			       LIMIT_BACKUP_COMMAND);
+	if (command_label_check(labels, BACKUP_COMMAND_LABEL, e) < 0 ||
+	    command_label_check(labels, VERIFY_COMMAND_LABEL, e) < 0)
+		return -EINVAL;
 	return sticky_require(labels, BACKUP_LABEL, e);
 }
 
@@ -109,16 +121,26 @@ int standby_labels_check(const struct strmap *labels, struct err *e)
 	return sticky_require(labels, STANDBY_LABEL, e);
 }
 
-int64_t backup_next_ns(const struct strmap *labels, int64_t after_ns)
+static int64_t schedule_next_ns(const struct strmap *labels, const char *name, int64_t after_ns)
 {
 	const struct zone *zone;
 	struct cron cron;
 	int64_t next;
 
-	if (backup_schedule_read(labels, &cron, &zone, NULL) < 0)
+	if (backup_schedule_read(labels, name, &cron, &zone, NULL) < 0)
 		return INT64_MAX;
 	next = cron_next(&cron, zone, after_ns / NS_PER_SEC);
 	return next < INT64_MAX / NS_PER_SEC ? next * NS_PER_SEC : INT64_MAX;
+}
+
+int64_t backup_next_ns(const struct strmap *labels, int64_t after_ns)
+{
+	return schedule_next_ns(labels, BACKUP_LABEL, after_ns);
+}
+
+int64_t verification_next_ns(const struct strmap *labels, int64_t after_ns)
+{
+	return schedule_next_ns(labels, VERIFY_LABEL, after_ns);
 }
 
 int64_t standby_max_age_ns(const struct strmap *labels)

@@ -21,5 +21,7 @@ void labels_imply_sticky(struct strmap *labels);
 
 /* Returns the first scheduled backup after `after_ns`, or INT64_MAX if there is none. */
 int64_t backup_next_ns(const struct strmap *labels, int64_t after_ns);
+/* Likewise for the next verification. */
+int64_t verification_next_ns(const struct strmap *labels, int64_t after_ns);
 /* Returns the age from which a standby copy is too old for an automatic failover, in ns. */
 int64_t standby_max_age_ns(const struct strmap *labels);

@@ -21,14 +21,14 @@ struct gaps {
 };
 
 /* Measures the schedule's gaps over four years of UTC, so the result does not depend on today. */
-static struct gaps schedule_gaps(const struct strmap *labels)
+static struct gaps schedule_gaps(const struct strmap *labels, const char *name)
 {
 	struct gaps ret = {.shortest = INT64_MAX};
 	int64_t first, at, last_of_day = 0;
 	const struct zone *utc;
 	struct cron cron;
 
-	if (cron_parse(strmap_get(labels, BACKUP_LABEL), &cron, NULL) < 0 ||
+	if (cron_parse(strmap_get(labels, name), &cron, NULL) < 0 ||
 	    zone_find(NULL, &utc, NULL) < 0)
 		return (struct gaps){0};
 	first = at = cron_next(&cron, utc, -1);
@@ -47,9 +47,9 @@ static struct gaps schedule_gaps(const struct strmap *labels)
 	return ret.longest ? ret : (struct gaps){0};
 }
 
-static bool schedules_differ(const struct strmap *a, const struct strmap *b)
+static bool schedules_differ(const struct strmap *a, const struct strmap *b, const char *name)
 {
-	return !str_same(strmap_get(a, BACKUP_LABEL), strmap_get(b, BACKUP_LABEL));
+	return !str_same(strmap_get(a, name), strmap_get(b, name));
 }
 
 /* ---- Retentions ---- */
@@ -102,10 +102,10 @@ bool retention_is_shorter(const struct strmap *from, const struct strmap *to)
 	is = counts_read(to);
 	if (!counts_cover(&is, &was))
 		return true;
-	if (!schedules_differ(from, to))
+	if (!schedules_differ(from, to, BACKUP_LABEL))
 		return false;
-	before = schedule_gaps(from);
-	after = schedule_gaps(to);
+	before = schedule_gaps(from, BACKUP_LABEL);
+	after = schedule_gaps(to, BACKUP_LABEL);
 	return counts_span(&is, after.shortest) < counts_span(&was, before.shortest) ||
 	       counts_span(&is, after.longest) < counts_span(&was, before.longest);
 }
@@ -128,8 +128,9 @@ bool label_is_weaker(const struct label *l, const struct strmap *from, const str
 	case LABEL_PROTECTS_IF_LOWER:
 		return had && (!has || label_number(to, l->name) > label_number(from, l->name));
 	case LABEL_PROTECTS_IF_MORE_OFTEN:
-		return had && (!has || (schedules_differ(from, to) &&
-					schedule_gaps(to).longest > schedule_gaps(from).longest));
+		return had && (!has || (schedules_differ(from, to, l->name) &&
+					schedule_gaps(to, l->name).longest >
+						schedule_gaps(from, l->name).longest));
 	case LABEL_PROTECTS_IF_KEPT_LONGER:
 		return retention_is_shorter(from, to);
 	default:

@@ -30,8 +30,20 @@ enum volume_action {
 	ORDER_GRANT_LEASE = 12, /* standing: grant that to `peer` */
 	ORDER_EXPIRE = 13,      /* delete the volumes of `stack` whose mark is `service` */
 	ORDER_COPY_KEPT = 14,   /* complete `copy` from `kept`, and those set aside with it */
+	ORDER_VERIFY = 15,      /* fetch `snapshot`, run a container on it, and remove both */
 	ORDER_ACTION_MAX,
 };
+
+/* What ORDER_VERIFY needs to run the service's container. */
+struct verification_order {
+	struct template template;
+	struct task_quota *quota;             /* or NULL */
+	LIST_OF(struct session_secret) files; /* the template's secrets and configs */
+	char *history;                        /* the one that was verified last, or NULL */
+	bool chosen;                          /* as in struct slot_verification */
+	struct table_rest *rest;
+};
+extern const struct table verification_order_table;
 
 struct volume_order {
 	char *id;
@@ -58,6 +70,7 @@ struct volume_order {
 	struct template *image; /* only its images and bind mounts; never stored on disk */
 	LIST_OF(struct template) member_images; /* likewise, for the rest of the slot's group */
 	struct strs members;                    /* the IDs of the group's other services */
+	struct verification_order *verification; /* never stored on disk */
 	struct table_rest *rest;
 };
 extern const struct table volume_order_table;
@@ -98,6 +111,7 @@ struct volume_result {
 	uint32_t shutdown; /* of a lease: enum lease_shutdown. The node stores it with the order */
 	char *last_copy;   /* ORDER_REPLICATE: the ID of the latest such copy that is complete */
 	bool final;        /* ORDER_REPLICATE: see LAST_COPY_FINAL */
+	struct verification_report *report; /* ORDER_VERIFY, once it has succeeded */
 	struct table_rest *rest;
 };
 extern const struct table volume_result_table;

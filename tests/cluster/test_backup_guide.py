@@ -54,6 +54,8 @@ def test_the_guide_works_as_printed(make_cluster, reader):
         shoal node update --availability active w2""")
     sql("create table orders as select generate_series(1, 1000) as id")
     follow("backup enable", 4)
+    for command, expected in steps(PAGE.with_name("backup-verification.md")):
+        reader.check(f"sudo {command}", expected)
     sql("drop table orders")
     follow("backup restore")
     assert sql("select sum(id) from orders") == "500500"

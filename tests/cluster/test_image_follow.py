@@ -17,6 +17,7 @@ import pytest
 from fakeregistry import CONFIG, MANIFEST, FakeRegistry, digest, layer_tar
 from gitlib import GitRepository, HttpsServer
 from registrylib import HTPASSWD, PASSWORD, USER
+from repositorylib import Repository, fails, ok
 from swarmimages import HUB, LONG_S, NUMBERS, PORT, Hub
 from swarmlib import BIN
 from tokenlib import LISTEN, Client, answer_of, shoal, token
@@ -341,3 +342,18 @@ def test_a_rate_limit_is_a_problem_while_it_lasts_and_causes_no_get(swarm):
         limited.rules.clear()
         wait_for("the problem closes", lambda: not problems(swarm, "limited"), LONG_S)
         assert {method for method, *_ in limited.asked} == {"HEAD"}
+
+
+def test_a_verification_fails_once_the_registry_has_lost_the_pinned_image(swarm, registry, image):
+    pinned = registry.push(image).rpartition(":")[2]
+    Repository(swarm.base).create().enable(swarm)
+    registry.run("service", "create", "--quiet", "--with-registry-auth", "--name=lost", "--stop-signal=KILL",
+                 "--label=shoal.backup=@yearly", "--mount=source=lost,target=/data", image)
+    ok(swarm, "m1", "exec", "lost.1", "/busybox", "touch", "/data/file")
+    ok(swarm, "m1", "backup", "run", "lost")
+    registry.push(image)
+    ok(swarm, "m1", "backup", "verify", "lost")
+    shutil.rmtree(registry.root / "data/docker/registry/v2/repositories/x/_manifests/revisions/sha256" / pinned)
+    assert f"no longer has image {REGISTRY}/x@sha256:{pinned}" in fails(swarm, "m1", "backup", "verify", "lost")
+    ok(swarm, "m1", "service", "rm", "lost")
+    ok(swarm, "m1", "backup", "disable")

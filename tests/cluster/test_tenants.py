@@ -239,6 +239,13 @@ def restores_from_former(a):
     return heir.may("POST", f"/services/{a.stack}_kept/restore?slot=1&dry-run=1&{query}")
 
 
+def verifies_snapshot(a, b):
+    snapshot_of(a)
+    slot = f"/slots?service={a.stack}_kept&consistent=1"
+    return a.may("POST", f"/services/{a.stack}_kept/verify?slot=1&snapshot={snapshot_of(b)}") and wait_for(
+        "the end of the verification", lambda: not a.swarm.get("m1", slot)[0]["Verification"]["Running"], 60)
+
+
 def plans_kept_restore(a, service, volume):
     """Returns whether `a` may give the first tenant's slot a kept volume of the second."""
     snapshot_of(service)
@@ -363,6 +370,7 @@ BLOCKED = {
     "backups: restore a snapshot": restores_snapshot,
     "backups: restore from a service": restores_from,
     "backups: restore from a service's snapshot": lambda a, b: restores_from(a, b, snapshot=True),
+    "backups: verify a snapshot": verifies_snapshot,
     "backups: restore a service": lambda a, b: a.may(
         "POST", f"/services/{b.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(b),
     "backups: restore a kept volume": lambda a, b: plans_kept_restore(a, a, b),
@@ -377,6 +385,7 @@ BLOCKED = {
     "data: move a slot": lambda a, b: slot_request(a, b, "move"),
     "data: fail a slot over": lambda a, b: slot_request(a, b, "failover"),
     "data: back a slot up": lambda a, b: slot_request(a, b, "backup"),
+    "data: verify a slot": lambda a, b: slot_request(a, b, "verify"),
     "data: cancel an operation": lambda a, b: slot_request(a, b, "cancel"),
     "git: follow a branch": lambda a, b: follows(a, b.stack),
     "git: send a secret to a server": lambda a, b: follows(a, a.stack, Credential=f"{b.stack}_key"),

@@ -67,6 +67,7 @@ FEATURES = {
                            "test_a_change_leaves_only_the_new_keys_and_those_of_other_people",
     "checks of the repository": "cluster/test_backup_check.py::"
                                 "test_a_vanished_snapshot_is_a_problem_until_the_next_backup",
+    "verification of backups": "cluster/test_backup_verify.py::test_a_backup_is_verified_beside_the_running_task",
     "recovery": "cluster/test_recovery.py::test_one_manager_of_three_goes_on_and_the_lost_come_back",
     "reconciliation": "cluster/test_reconcile.py::test_tasks_are_replaced_after_their_records_and_containers_are_lost",
     "service history": "host/test_service_history.py::test_a_service_returns_to_a_version_at_its_current_scale",

@@ -99,6 +99,9 @@ def call_backup_routes(call, swarm, directory):
     wait_for("a snapshot", lambda: call("SlotList", 200, query="service=kept")[0]["Backup"].get("Snapshot"))
     wait_for("a backup of the state", lambda: not call("BackupInspect", 200)["SwarmStatePending"])
     assert {snapshot.get("Service") for snapshot in call("BackupSnapshotList", 200)} == {None, "kept"}
+    call("ServiceVerify", 404, target="kept", query="slot=1&snapshot=none")
+    call("ServiceVerify", 200, target="kept", query="slot=1")
+    wait_for("the verification", lambda: not call("SlotList", 200, query="service=kept")[0]["Verification"]["Running"])
     call("BackupCheck", 204, query="readData=1")
     assert any(slot.get("Snapshot") for slot in call("BackupRebuild", 200, query="dryRun=1", body=access)["Slots"])
     assert call("BackupRehearse", 200, query="dryRun=1", body=access)["Rehearsal"]

@@ -112,6 +112,17 @@ interface Slot {
     Lease: { State: "none" | "requested" | "held"; LapsedAt?: string; Error?: string };
   };
   Backup?: { RunID?: string; Running: boolean; Progress: SlotProgress; SucceededAt?: string; Bytes?: number; Error?: string };
+  Verification?: {
+	  RunID?: string; Running : boolean; Progress : SlotProgress;
+	  Activity?: string;
+	  Error?: string;
+	  Failure?: string;
+	  LastSuccess?: {
+		  VerifiedAt : string; RestoreDuration : number; StartDuration : number;
+		  Checks : string[]
+	  };
+  };
+  NextVerificationAt?: string;
   Leftovers?: { Kind: string; NodeID: string; Error?: string }[];
 }
 interface Snapshot { ID: string; CreatedAt: string; SwarmID: string; Slot?: number; Stack?: string; History?: string }

@@ -24,10 +24,13 @@ bool userns_maps_binds(const struct container *c)
 
 bool userns_maps_mount(const struct container *c, const struct container_mount *m)
 {
+	const struct mount *requested = c->userns ? container_mount_request(c, m) : NULL;
+
 	if (!c->userns)
 		return false;
+	/* A bind mount has an owner only if it stands for a volume, in a verification. */
 	if (strcmp(m->type, "bind") == 0)
-		return userns_maps_binds(c);
+		return userns_maps_binds(c) || (requested && requested->owner);
 	return strcmp(m->type, "volume") == 0; /* the layers of an image mount are mapped instead */
 }
 

@@ -127,7 +127,7 @@ int registry_head(struct registry *r, const char *tag, const struct registry_log
 	repository_open(&repo, r, &ref, creds, false);
 	repo.brief = true;
 	conn = repository_conn(&repo, cancel);
-	rc = manifest_head(&repo, conn, ref.tag, &a, ret->digest, e);
+	rc = manifest_head(&repo, conn, ref.tag ? ref.tag : ref.digest, &a, ret->digest, e);
 	ret->wait_s = rc < 0 && a.failure.kind == FAILURE_STATUS ? a.failure.wait_s : 0;
 	registry_conn_free(conn);
 	repository_close(&repo);

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/volume_orders.h"
+#include "model/swarm/verification.h"
 
 #define SNAPSHOT_ID "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
@@ -34,6 +35,8 @@ static inline void orders_answer(struct controllers *c, const char *node, volume
 					    .stamp = 1,
 					    .last_copy = xstrdup(o->last_copy),
 					    .snapshot = xstrdup(SNAPSHOT_ID)};
+		if (o->action == ORDER_VERIFY)
+			r->report = xcalloc(1, sizeof *r->report);
 		if (fate)
 			fate(c, r);
 	}
@@ -101,8 +104,10 @@ static inline void random_protection(struct controllers *c, struct service *s)
 {
 	str_set(&s->spec.task.container->mounts.v[0].source, "{{.Service.Name}}-{{.Task.Slot}}");
 	strmap_set(&s->spec.labels, STICKY_LABEL, "true");
-	if (controllers_random(c, 2))
+	if (controllers_random(c, 2)) {
 		strmap_set(&s->spec.labels, BACKUP_LABEL, "* * * * *");
+		strmap_set(&s->spec.labels, VERIFY_LABEL, "*/2 * * * *");
+	}
 	if (controllers_random(c, 3) == 0)
 		return;
 	strmap_set(&s->spec.labels, STANDBY_LABEL, "1m");

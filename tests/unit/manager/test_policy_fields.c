@@ -404,7 +404,8 @@ static void every_label_has_been_considered(void **state)
 			buf_addf(&denied, "%s ", l->name);
 		strmap_done(&labels);
 	}
-	assert_string_equal(buf_text(&denied), "shoal.backup.command shoal.key-period ");
+	assert_string_equal(buf_text(&denied),
+			    "shoal.backup.command shoal.backup.verify.command shoal.key-period ");
 }
 
 int main(void)

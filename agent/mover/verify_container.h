@@ -1,0 +1,22 @@
+/*
+ * The container of a verification: a task's container without any access to the outside.
+ */
+#pragma once
+
+#include "agent/engine/engine.h"
+#include "agent/worker/task_container.h"
+#include "model/wire/volume_order.h"
+
+/*
+ * Fills the zeroed `ret` with the request for the order's container. `volumes` is the directory
+ * with the restored volumes. Adds the targets of the mounts that are empty or absent to `omitted`.
+ * The caller frees both, also after a failure. It blocks.
+ */
+int verify_container_make(const struct volume_order *o, const struct task_node *node,
+			  const char *volumes, struct container_create *ret, struct strs *omitted,
+			  struct err *e);
+/* Builds that container's secrets and configs, like task_files_make(). */
+int verify_files_make(const struct volume_order *o, const struct task_node *node,
+		      struct engine_files **ret, struct err *e);
+/* Returns whether the volume in the directory `volumes` has only directories. It blocks. */
+bool verify_volume_is_empty(const char *volumes, const char *name);

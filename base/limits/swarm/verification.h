@@ -1,0 +1,17 @@
+/*
+ * Limits of the verification of backups (docs/deploying/backup-verification.md).
+ */
+#pragma once
+
+#define LIMIT_VERIFICATION_START_S 3600 /* time for the container to become healthy and ready */
+#define LIMIT_VERIFICATION_RUNNING_S 10 /* how long one without any check must keep running */
+/* Without a health check or probe, a failing command is repeated for this long. */
+#define LIMIT_VERIFICATION_COMMAND_S 60
+
+/* Bytes of the service's template, secrets and configs, which share a frame with other orders. */
+#define LIMIT_VERIFICATION_ORDER (1u << 20)
+/* A bind-mounted directory with more files or levels is not searched for sockets, but omitted. */
+#define LIMIT_VERIFICATION_BIND_FILES 10000u
+#define LIMIT_VERIFICATION_BIND_DEPTH 32u
+#define LIMIT_VERIFICATION_OUTPUT 340u /* bytes of the container's output in an error */
+#define LIMIT_VERIFICATION_NAMES 32u   /* checks, and omitted mounts, that a report names */

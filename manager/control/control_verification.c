@@ -1,0 +1,59 @@
+/*
+ * The request to verify a slot's backup.
+ *
+ * It only records what is wanted; manager/controller/volumes_verification.c carries it out. The
+ * response's ID is that of the run.
+ */
+#include "base/str.h"
+#include "manager/control/control_volumes_impl.h"
+#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/verification.h"
+
+static int verification_node_check(const struct slot_request *x, struct err *e)
+{
+	const struct store *s = x->c->view;
+
+	if (!node_id_is_ready(s, x->d->node))
+		return err_set(e, -EINVAL,
+			       "a verification runs on the slot's node, and it has none that is "
+			       "ready; see `shoal service data`");
+	if (store_node(s, x->d->node)->description.feature_level < FEATURE_VERIFICATION)
+		return err_set(e, -EINVAL,
+			       "its node %.64s runs a version of Shoal that cannot verify backups; "
+			       "upgrade it",
+			       node_id_name(s, x->d->node));
+	return 0;
+}
+
+static int verification_build(struct slot_request *x, struct err *e)
+{
+	const char *latest = x->d->backup ? x->d->backup->snapshot : NULL;
+	const char *snapshot = x->r->snapshot;
+	struct slot_verification *v = x->d->verification;
+
+	if (control_feature_need(x->c, FEATURE_VERIFICATION, CONTROL_VERIFICATION_FEATURE, e) < 0 ||
+	    repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 ||
+	    verification_node_check(x, e) < 0)
+		return e->code;
+	if (v && v->running)
+		return err_set(e, -EBUSY,
+			       "a verification is in progress; wait for it, or end it with `shoal "
+			       "service move --cancel`");
+	if (!restic_id_is_valid(snapshot ? snapshot : latest))
+		return err_set(e, -EINVAL, "it has no backup; take one with `shoal backup run`");
+	if (!v) {
+		v = x->d->verification = xcalloc(1, sizeof *v);
+		v->repository = xstrdup(store_repository(x->c->view)->repository.id);
+	}
+	verification_begin(v, x->id, x->c->now_ns);
+	v->snapshot = xstrdup(snapshot);
+	v->chosen = snapshot && x->r->force;
+	v->older = v->chosen && !str_same(snapshot, latest) &&
+		   (latest || (x->d->backup && x->d->backup->gap));
+	return 0;
+}
+
+int control_slot_verify(struct control *c, const struct control_request *r, struct err *e)
+{
+	return request_build(c, r, "verify", false, verification_build, e);
+}
