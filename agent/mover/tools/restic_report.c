@@ -14,6 +14,7 @@
 #define EXIT_LOCKED 11
 #define EXIT_WRONG_PASSWORD 12
 
+#define OPENING "Fatal: unable to open repository at "
 #define RETRYING " returned error, retrying after "
 
 char *restic_line_text(const char *line)
@@ -115,17 +116,21 @@ void restic_report_describe(const struct restic_report *r, struct buf *ret)
 
 /* ---- Lines and the exit status ---- */
 
-/* Drops Go's stack traces, advice that does not apply, and the delay before a retry. */
+/*
+ * Drops Go's stack traces, advice that does not apply, the delay before a retry, and the location,
+ * which would push ssh's earlier message out of the error.
+ */
 static void line_shorten(char *line)
 {
-	char *retry = strstr(line, RETRYING);
-	const char *why = retry ? strstr(retry, ": ") : NULL;
+	char *detail =
+		str_has_prefix(line, OPENING) ? line + strlen("Fatal") : strstr(line, RETRYING);
+	const char *why = detail ? strstr(detail + 1, ": ") : NULL;
 
 	if (*line == '\t' || !strchr(line, ' ') || str_has_prefix(line, "Is there a repository") ||
 	    str_has_prefix(line, "the `unlock` command"))
 		*line = '\0';
 	else if (why)
-		memmove(retry, why, strlen(why) + 1);
+		memmove(detail, why, strlen(why) + 1);
 }
 
 void restic_report_add(struct restic_report *r, char *line)

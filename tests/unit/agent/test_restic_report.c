@@ -138,6 +138,16 @@ static void test_json_errors_are_read_and_shown_as_text(void **state)
 	assert_string_equal(shown, "cannot read /a: no access");
 }
 
+static void test_the_location_leaves_room_for_the_reason(void **state)
+{
+	(void)outcome("cat", "config",
+		      "Fatal: unable to open repository at sftp://a@b:22//c: unable to start the "
+		      "sftp session",
+		      1);
+	assert_true(report.ssh_failed);
+	assert_string_equal(shown, "Fatal: unable to start the sftp session");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -147,6 +157,7 @@ int main(void)
 		TEST(test_a_refused_removal_fails_whatever_the_exit_status),
 		TEST(test_exit_statuses_and_older_messages_give_the_same_codes),
 		TEST(test_json_errors_are_read_and_shown_as_text),
+		TEST(test_the_location_leaves_room_for_the_reason),
 	};
 
 	return RUN_TESTS(tests);
