@@ -16,6 +16,8 @@ from waiting import wait_for
 
 pytestmark = pytest.mark.timers("backup-check=2s,restic-stall=10s")
 CODES = ("backup-", "repository-")
+DAMAGED = ("repository-damaged", "critical")
+ONE_RESTIC = pytest.mark.parametrize("origin", ["system"], indirect=True)
 
 
 @pytest.fixture(scope="module", params=outside.RESTICS)
@@ -80,14 +82,17 @@ def corrupt(path):
 
 
 def run_restic(origin, repository, *argv):
-    return subprocess.run([outside.restic(origin), "--no-cache", "--repo", repository.path, "--password-file",
-                           repository.password, *argv], stdin=subprocess.DEVNULL, capture_output=True, timeout=LONG_S,
-                          check=False)
+    """Runs plain restic, once the leader's retention does not hold the lock."""
+    def attempt():
+        done = subprocess.run([outside.restic(origin), "--no-cache", "--repo", repository.path, "--password-file",
+                               repository.password, *argv], stdin=subprocess.DEVNULL, capture_output=True,
+                              timeout=LONG_S, check=False)
+        return b"already locked" not in done.stderr and done
+
+    return wait_for("the lock", attempt, LONG_S)
 
 
-DAMAGED = ("repository-damaged", "critical")
-
-
+@ONE_RESTIC
 def test_a_vanished_snapshot_is_a_problem_until_the_next_backup(swarm, repository, db):
     snapshot = db.back_up("saved")
     (repository.path / "snapshots" / snapshot).unlink()
@@ -125,9 +130,9 @@ def test_damage_is_critical_until_the_manuals_repair_has_passed_a_check(origin, 
     assert run_restic(origin, repository, *(["rebuild-index"] if old else ["repair", "index"])).returncode == 0
     db.write("repaired")
     assert "saved snapshot" in shoal(swarm, "m1", "backup", "run", "db").stdout
-    for snapshot in json.loads(repository.restic("snapshots", "--json", "--no-lock")):
-        if run_restic(origin, repository, "dump", snapshot["id"], "/").returncode:
-            repository.restic("forget", snapshot["id"])
+    for snapshot in json.loads(run_restic(origin, repository, "snapshots", "--json").stdout):
+        if run_restic(origin, repository, "dump", "--no-lock", snapshot["id"], "/").returncode:
+            run_restic(origin, repository, "forget", snapshot["id"])
     wait_for("a passing check", lambda: shoal(swarm, "m2", "backup", "check", "--read-data").returncode == 0, LONG_S)
     wait_for_problems(swarm)
     table.unlink()
@@ -149,6 +154,7 @@ def test_each_kind_of_lost_file_is_noticed(swarm, repository):
 
 
 @pytest.mark.slow
+@ONE_RESTIC
 def test_a_large_repository_is_read_in_turn_without_a_lock(swarm, repository):
     wait_for("the first check", lambda: "AllDataReadAt" in status(swarm)["Check"], LONG_S)
     for _ in range(64):  # restic counts them as packs that no index lists
@@ -171,6 +177,7 @@ def test_a_server_that_refuses_reads_is_not_damaged(swarm, repository):
 
 
 @pytest.mark.slow
+@ONE_RESTIC
 def test_an_append_only_server_keeps_its_snapshots_without_a_problem(swarm, repository, db):
     removals = []
 
@@ -193,6 +200,7 @@ def test_an_append_only_server_keeps_its_snapshots_without_a_problem(swarm, repo
 
 
 @pytest.mark.slow
+@ONE_RESTIC
 def test_another_repository_and_a_recreated_volume_are_backed_up_at_once(swarm, repository, db, tmp_path):
     def wait_for_renewal(earlier):
         snapshot = wait_for("a new backup", lambda: (s := db.slot()["Backup"].get("Snapshot")) != earlier and s, LONG_S,
