@@ -73,7 +73,9 @@ def test_a_rehearsal_of_an_earlier_state_writes_nothing_until_backups_are_enable
     assert wait_for("a start", db.starts) == ["orders/orders"]
 
     ok(swarm, "m3", "service", "update", "--detach", "--label-add", "shoal.backup=* * * * *", "db")
-    for command in ("run", "db"), ("check",):
+    (swarm.base / "new-password").write_text("another")
+    passwords = ("--password-file", lost.repository.password, "--new-password-file", swarm.base / "new-password")
+    for command in ("run", "db"), ("check",), ("password", *passwords):
         assert "this swarm is a rehearsal" in fails(swarm, "m3", "backup", *command)
     assert "rehearsal" in ok(swarm, "m3", "backup", "status")
     wait_for("the problem", lambda: "This swarm is a rehearsal" in shoal(swarm, "m3", "status").stdout, LONG_S)

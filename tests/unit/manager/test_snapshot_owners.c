@@ -416,7 +416,7 @@ static void a_restore_from_another_service_needs_current_nodes(void **state)
  * `taken` is the ID of a snapshot: a state's begins with S, and a slot's with its history. Their
  * dates run backwards. The last `after` are taken after the rebuild.
  */
-static const char *rebuilt(const char *taken, const char *id, size_t after)
+static const char *rebuilt(const char *taken, const char *id, size_t after, bool take_over)
 {
 	struct restic_snapshot own = app_deploy();
 	struct swarm_repository access = access_new();
@@ -437,9 +437,12 @@ static const char *rebuilt(const char *taken, const char *id, size_t after)
 		own.time--;
 		table_copy(&restic_snapshot_table, LIST_ADD(&list), &own);
 	}
+	if (take_over) /* it binds no slot, as the state has the bindings */
+		assert_ok(rebuild_prepare(store, &access, &list, false, &last), &last);
 	access.rebuilt_from = TEXT(id);
 	assert_ok(rebuild_prepare(store, &access,
-				  &(struct restic_snapshots){list.v, list.n - after}, false, &last),
+				  &(struct restic_snapshots){list.v, list.n - after}, take_over,
+				  &last),
 		  &last);
 	rebuild_describe(store, &list, true, &report);
 	(void)snprintf(text, sizeof text, "%s",
@@ -455,22 +458,27 @@ static const char *rebuilt(const char *taken, const char *id, size_t after)
 
 static void an_earlier_state_gets_the_data_of_its_time(void **state)
 {
-	assert_string_equal(rebuilt("a1 S1 a2 S2 a3 b1 S3 b2", "S2", 1), "a2");
+	assert_string_equal(rebuilt("a1 S1 a2 S2 a3 b1 S3 b2", "S2", 1, false), "a2");
+}
+
+static void after_a_take_over_the_swarms_new_backups_count(void **state)
+{
+	assert_string_equal(rebuilt("a1 S1 b1 S2 a2", "S1", 1, true), "a2");
 }
 
 static void the_newest_state_gets_later_backups_too(void **state)
 {
-	assert_string_equal(rebuilt("a1 S1 a2 a3", "S1", 1), "a3");
+	assert_string_equal(rebuilt("a1 S1 a2 a3", "S1", 1, false), "a3");
 }
 
 static void a_state_from_before_the_first_backup_gets_none(void **state)
 {
-	assert_string_equal(rebuilt("S1 a1 S2", "S1", 0), "?");
+	assert_string_equal(rebuilt("S1 a1 S2", "S1", 0, false), "?");
 }
 
 static void a_recreated_volume_leaves_the_choice_to_the_user(void **state)
 {
-	assert_string_equal(rebuilt("a1 a2 S1 b1 S2", "S2", 0), "? b1 a2");
+	assert_string_equal(rebuilt("a1 a2 S1 b1 S2", "S2", 0, false), "? b1 a2");
 }
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -490,6 +498,7 @@ int main(void)
 		CASE(the_leader_requires_both_stacks_and_their_present_lives),
 		CASE(a_restore_from_another_service_needs_current_nodes),
 		CASE(an_earlier_state_gets_the_data_of_its_time),
+		CASE(after_a_take_over_the_swarms_new_backups_count),
 		CASE(the_newest_state_gets_later_backups_too),
 		CASE(a_state_from_before_the_first_backup_gets_none),
 		CASE(a_recreated_volume_leaves_the_choice_to_the_user),
