@@ -284,9 +284,10 @@ static size_t forgotten_count(struct restic_snapshot earlier, struct restic_snap
 	d->backup = table_dup(&slot_backup_table, &(struct slot_backup){.snapshot = latest.id});
 	object_put(&d->o);
 	forget_plan_init(&plan, store, &STRS(latest.id), NOW);
-	forget_plan_apply(
-		&plan, &(struct restic_snapshots){(struct restic_snapshot[]){earlier, latest}, 2},
-		&forgotten);
+	forget_plan_apply(&plan,
+			  &(struct restic_snapshots){
+				  .v = (struct restic_snapshot[]){earlier, latest}, .n = 2},
+			  &forgotten);
 	return forgotten.n;
 }
 
@@ -441,8 +442,8 @@ static const char *rebuilt(const char *taken, const char *id, size_t after, bool
 		assert_ok(rebuild_prepare(store, &access, &list, false, &last), &last);
 	access.rebuilt_from = TEXT(id);
 	assert_ok(rebuild_prepare(store, &access,
-				  &(struct restic_snapshots){list.v, list.n - after}, take_over,
-				  &last),
+				  &(struct restic_snapshots){.v = list.v, .n = list.n - after},
+				  take_over, &last),
 		  &last);
 	rebuild_describe(store, &list, true, &report);
 	(void)snprintf(text, sizeof text, "%s",
