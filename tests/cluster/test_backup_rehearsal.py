@@ -24,11 +24,14 @@ def lost(make_shared_cluster):
     state = snapshots(swarm, "m1")[-1]["ID"]
     db.remove()
     db = Ledger(swarm, "db", labels=labels)
-    empty = db.back_up("empty")
+    db.write("empty")
+    # The node may report the new volumes only during a backup, which the leader then starts again.
+    wait_for("a backup", lambda: shoal(swarm, "m1", "backup", "run", "db").returncode == 0, LONG_S)
     wait_for("the end of retention", lambda: swarm.get("m1", "/backup")["Prune"].get("SucceededAt", "") >
              db.slot()["Backup"]["EndedAt"], LONG_S)
     origin = swarm.get("m1", "/swarm")["ID"]
     swarm.tool("crash", "m1")
+    empty = json.loads(repository.restic("--no-lock", "snapshots", "--json", "--tag=service=db"))[-1]["id"]
     return types.SimpleNamespace(swarm=swarm, repository=repository, db=db, good=good, empty=empty, state=state,
                                  origin=origin, rebuild=("backup", "rebuild", *repository.flags))
 
@@ -75,8 +78,10 @@ def test_a_rehearsal_of_an_earlier_state_writes_nothing_until_backups_are_enable
     ok(swarm, "m3", "service", "update", "--detach", "--label-add", "shoal.backup=* * * * *", "db")
     (swarm.base / "new-password").write_text("another")
     passwords = ("--password-file", lost.repository.password, "--new-password-file", swarm.base / "new-password")
-    for command in ("run", "db"), ("check",), ("password", *passwords):
+    for command in ("run", "db"), ("password", *passwords):
         assert "this swarm is a rehearsal" in fails(swarm, "m3", "backup", *command)
+    ok(swarm, "m3", "backup", "check")
+    ok(swarm, "m3", "backup", "verify", "--snapshot", lost.good, "db")
     assert "rehearsal" in ok(swarm, "m3", "backup", "status")
     wait_for("the problem", lambda: "This swarm is a rehearsal" in shoal(swarm, "m3", "status").stdout, LONG_S)
     assert modifications(lost.repository) == before

@@ -119,6 +119,8 @@ def test_snapshots_stay_with_the_team_that_had_the_stack(swarm):
     assert listed(second) == [] and listed(rotated) == [snapshot]
     for query in "", f"&snapshot={snapshot}", "&from=app_db", f"&from=app_db.1&snapshot={snapshot}":
         assert second.ask("m1", "POST", f"/services/app_db/restore?slot=1{query}").status == 404
+    for query in "", f"&snapshot={snapshot}":
+        assert second.ask("m1", "POST", f"/services/app_db/verify?slot=1{query}").status == 404
     warnings = swarm.ask("m1", "POST", "/services/app_db/restore?slot=1&dry-run=1")["Warnings"]
     assert any("may be another team's" in warning for warning in warnings)
     assert rotated.ask("m1", "POST", "/services/app_db/restore?slot=1").status == 200

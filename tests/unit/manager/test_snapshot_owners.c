@@ -400,11 +400,15 @@ static void the_leader_requires_both_stacks_and_their_present_lives(void **state
 static void a_restore_from_another_service_needs_current_nodes(void **state)
 {
 	struct restore_source prod = FROM("prod", "prod_db", 1, TEXT("prod_data"));
+	struct cluster *cluster;
 
 	(void)deploy_as(NULL, "test", "test_db", STRS(TEXT("test_data")));
 	node_put("old", ROLE_WORKER, FEATURE_SLOT_DATA);
 	assert_int_equal(restore(NULL, "old", true, prod), -EINVAL);
 	assert_non_null(strstr(last.msg, "cannot restore with --from"));
+	cluster = object_clone(&store_cluster(store)->o);
+	cluster->feature_level = FEATURE_SLOT_DATA;
+	object_put(&cluster->o);
 	node_put("old", ROLE_MANAGER, FEATURE_SLOT_DATA);
 	assert_int_equal(restore(NULL, "self", true, prod), -EINVAL);
 	assert_non_null(strstr(last.msg, "upgrade all managers"));
