@@ -60,6 +60,7 @@ VARYING = [
     (r"(^|snapshot )[0-9a-f]{8}\b", r"\1ID"),
     (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [+-]\d{4} \w+|[\d-]{8,10}T[\d:]{6,8}Z", "TIME"),
     (r"\([\d.]+[kMGT]?B\)", "(SIZE)"),
+    (r"(a recovery takes|\(restore|, start) [\d.ms]+", r"\1 DURATION"),
     (r"\b(\d+m)?\d+s\b", "AGE"),
     (r"(downtime was|failover took) \S+", r"\1 DURATION"),
     (r"\b\d+\.\d+\.\d+\.\d+\b", "ADDRESS"),

@@ -9,7 +9,7 @@ import manuallib
 import outside
 import pytest
 from manuallib import blocks, steps
-from swarmlib import TOOL, TOP
+from swarmlib import IMAGE, TOOL, TOP
 from waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -56,13 +56,18 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     follow("backup enable", 4)
     for command, expected in steps(PAGE.with_name("backup-verification.md")):
         reader.check(f"sudo {command}", expected)
+    reader.prepare("echo another >new-password")
+    follow("backup password")
+    reader.prepare("mv new-password password")
     sql("drop table orders")
     follow("backup restore")
+    restore_from = commands.pop(0)  # Its services would appear in the output of the later commands.
     assert sql("select sum(id) from orders") == "500500"
     use("w3")
     follow("backup rebuild")
     assert sql("select sum(id) from orders") == "500500"
     use("m1")
+    plain_restic = plain_restic.replace("SWARM_ID", swarm.get("m1", "/swarm")["ID"])
     reader.prepare(f"{plain_restic}test -s out/volumes/data/_data/PG_VERSION")
 
     sql("delete from orders where id > 100")
@@ -83,3 +88,12 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     follow("service update")
     assert not commands
     assert sql("select sum(id) from orders") == "5050"
+
+    reader.prepare(f"""
+        for name in prod staging; do
+            shoal service create --quiet --name ${{name}}_db --label shoal.placement.sticky=true \\
+                --stop-grace-period 0s --mount source=${{name}}_data,target=/data {IMAGE}
+        done
+        shoal backup run prod_db""")
+    commands.append(restore_from)
+    follow("backup restore --yes staging_db --from")
