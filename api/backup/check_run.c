@@ -6,6 +6,7 @@
 #include "agent/engine/engine_restic.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "manager/manager_backup.h"
 #include "manager/rules/repository_check.h"
 #include "model/swarm/restic_findings.h"
 #include "model/swarm/restic_snapshot.h"
@@ -200,6 +201,7 @@ struct check_run *check_run_start(struct engine *engine, const struct store *s,
 	table_copy(&repository_table, &c->stored.repository, &r->repository);
 	table_copy(&repository_check_table, &c->stored.check, &r->check);
 	repository_latest_snapshots(s, &c->missing);
+	image_backups_list(r->images, &c->missing);
 	if (kind == CHECK_ALL_DATA)
 		c->subset = (struct check_subset){1, 1};
 	step_start(c, kind == CHECK_SCHEDULED ? STEP_PACKS : STEP_CHECK);

@@ -6,10 +6,10 @@
 #include "base/crypt/seal.h"
 #include "base/str.h"
 #include "manager/control/control.h"
+#include "manager/rules/image_backups.h"
 #include "manager/rules/maintenance.h"
 #include "manager/rules/repository_check.h"
 #include "manager/rules/repository_keys.h"
-#include "model/swarm/image_backup.h"
 
 /*
  * Fills the zeroed `ret` with the key records of the repository `given`. `old` is the stored object
@@ -166,6 +166,7 @@ static int check_record(struct control *c, const struct swarm_repository *old,
 	result.missing = (struct strs){0};
 	repository_still_missing(c->view, &given->check.missing, &result.missing);
 	repository_check_record(&next->check, &result, c->now_ns);
+	image_backups_lose(next->images, &given->check.missing);
 	strs_done(&result.missing);
 	changes_update(c->out, &old->o, &next->o, c->now_ns);
 	return 0;

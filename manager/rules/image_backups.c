@@ -286,6 +286,25 @@ struct image_backups *image_backups_for_state(const struct store *s, const struc
 	return ret;
 }
 
+void image_backups_list(const struct image_backups *records, struct strs *ret)
+{
+	for (size_t i = 0; records && i < records->all.n; i++)
+		if (records->all.v[i].snapshot)
+			strs_add(ret, records->all.v[i].snapshot);
+}
+
+void image_backups_lose(struct image_backups *records, const struct strs *missing)
+{
+	for (size_t i = 0; records && i < records->all.n; i++) {
+		struct image_backup *b = &records->all.v[i];
+
+		if (b->snapshot && strs_has(missing, b->snapshot)) {
+			str_set(&b->snapshot, NULL);
+			b->ended = 0;
+		}
+	}
+}
+
 /* It omits records that nothing needs any more, which would pile up while no state is saved. */
 struct image_backups *image_backups_after(const struct store *s, const struct image_backup *attempt)
 {

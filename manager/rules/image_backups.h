@@ -58,6 +58,10 @@ bool image_backups_are_pending(const struct store *s);
  * unknown. The caller frees the result with table_free().
  */
 struct image_backups *image_backups_for_state(const struct store *s, const struct strs *listed);
+/* Adds the IDs of the recorded snapshots, for a check. `records` may be NULL. */
+void image_backups_list(const struct image_backups *records, struct strs *ret);
+/* Makes the images due whose snapshots a check has not found. `records` may be NULL. */
+void image_backups_lose(struct image_backups *records, const struct strs *missing);
 /* Returns the records after an attempt to save an image. The caller frees them likewise. */
 struct image_backups *image_backups_after(const struct store *s,
 					  const struct image_backup *attempt);

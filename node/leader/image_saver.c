@@ -14,6 +14,8 @@
 #include "manager/rules/image_backups.h"
 #include "manager/rules/maintenance.h"
 
+#define RECORD_AGAIN_MS 250
+
 /* An attempt to save an image, until its result is recorded. */
 struct image_attempt {
 	struct image_saver *saver; /* NULL once it was abandoned */
@@ -60,11 +62,14 @@ static void attempt_recorded(void *arg, int status, const struct control_answer 
 	struct image_saver *s = a->saver;
 
 	a->call = NULL;
+	if (status == -ESTALE) { /* a later step records it in the object's new version */
+		world_timer_start(manager_world(s->manager), &s->timer, RECORD_AGAIN_MS);
+		return;
+	}
 	/* The image is still due, and must not be saved again at once while writes are refused. */
-	if (status < 0 && status != -ESTALE)
+	if (status < 0)
 		s->resume_ns = manager_now_ns(s->manager) + LIMIT_MAINTENANCE_RETRY_S * NS_PER_SEC;
-	if (status != -ESTALE) /* otherwise the next step records it in the new version */
-		attempt_drop(a);
+	attempt_drop(a);
 	s->wake(s->arg);
 }
 

@@ -7,6 +7,7 @@ m1 and w1 are the swarm. m2 and w2 are new servers, which get a copy of the repo
 import json
 import os
 import shutil
+from pathlib import Path
 
 import outside
 import pytest
@@ -132,6 +133,9 @@ def test_a_new_top_layer_is_all_that_is_uploaded_and_unchanged_images_are_not_sa
     repository.restic("forget", snapshot)
     repository.enable(swarm)
     assert listed(repository, f"image={first}") == [records(swarm)[first]["Snapshot"]] != [snapshot]
+    repository.restic("forget", saved(swarm, first))
+    ok(swarm, "m1", "backup", "check")
+    assert [saved(swarm, first)] == listed(repository, f"image={first}")
     (tmp_path / "image.tar").write_bytes(repository.restic("dump", saved(swarm, first), "/image.tar"))
     assert first in ok(swarm, "w2", "load", "--input", tmp_path / "image.tar")
 
@@ -150,6 +154,18 @@ def test_an_image_that_cannot_be_saved_is_a_problem_and_the_state_is_saved(swarm
     ok(swarm, "m1", "load", "--input", tmp_path / "image.tar")
     saved(swarm, image)
     wait_for("no problem", lambda: not problems(swarm), LONG_S)
+
+
+@pytest.mark.slow
+def test_an_image_with_a_damaged_layer_leaves_no_snapshot(swarm, repository, tmp_path):
+    content = os.urandom(MB)
+    image = build(swarm, "m1", "damaged:1", tmp_path, content)
+    deploy(swarm, "damaged", "damaged:1")
+    layers = Path(swarm.get("m1", "/info")["DockerRootDir"], "layers")
+    file, = (path for path in layers.glob("*/diff/0") if path.read_bytes() == content)
+    file.write_bytes(bytes(MB))
+    assert "is not in the repository" in shoal(swarm, "m1", "backup", "enable", *repository.flags).stderr
+    assert problems(swarm) and not listed(repository, f"image={image}")
 
 
 @pytest.mark.slow
