@@ -18,6 +18,8 @@ struct volume_reporter {
 	struct engine_watch watch;
 	uv_timer_t timer;
 	struct sticky_volumes *volumes;
+	struct bytes removed; /* a digest of the latest volumes that were removed */
+	bool urgent;          /* the next listing does not wait for further changes */
 	bool listing;         /* the engine has yet to call back */
 	bool again;           /* a volume changed during that listing */
 	bool closing, closed; /* of the timer */
@@ -30,6 +32,7 @@ static void reporter_release(struct volume_reporter *r)
 	if (r->listing || !r->closed)
 		return;
 	table_free(&sticky_volumes_table, r->volumes);
+	free(r->removed.p);
 	free(r);
 }
 
@@ -73,7 +76,7 @@ static void reporter_listed(void *arg, int status, const struct volumes *found, 
 		return;
 	}
 	if (r->again)
-		(void)uv_timer_start(&r->timer, reporter_list, COLLECT_MS, 0);
+		(void)uv_timer_start(&r->timer, reporter_list, r->urgent ? 0 : COLLECT_MS, 0);
 	r->volumes = volumes_digest(status, found);
 	same = before && table_equal(&sticky_volumes_table, before, r->volumes);
 	table_free(&sticky_volumes_table, before);
@@ -86,8 +89,28 @@ static void reporter_list(uv_timer_t *timer)
 	struct volume_reporter *r = timer->data;
 
 	r->listing = true;
-	r->again = false;
+	r->again = r->urgent = false;
 	engine_volumes(r->engine, reporter_listed, r);
+}
+
+/*
+ * Returns whether the event recreates a volume. The managers must learn that before its next backup
+ * begins, which they would otherwise take for one of the former volume.
+ */
+static bool recreation_note(struct volume_reporter *r, const struct engine_event *ev)
+{
+	struct bytes name = {0};
+	bool recreated;
+
+	sticky_digest_add(&name, str_or_empty(ev->id));
+	recreated =
+		strcmp(ev->action, "create") == 0 && sticky_digests_intersect(&name, &r->removed);
+	if (recreated)
+		sticky_digest_remove(&r->removed, &name);
+	else if (strcmp(ev->action, "destroy") == 0)
+		sticky_digest_merge(&r->removed, &name);
+	free(name.p);
+	return recreated;
 }
 
 /* A mount counts too, because a volume's directory may have been copied into the data root. */
@@ -99,7 +122,9 @@ static void reporter_event(void *arg, const struct engine_event *ev)
 	    !sticky_volume_is_reported(str_or_empty(ev->id)))
 		return;
 	r->again = true;
-	if (!r->listing && strcmp(ev->action, "import") == 0) /* a manager waits for this report */
+	/* A manager waits for the report of an import. */
+	r->urgent |= recreation_note(r, ev) || strcmp(ev->action, "import") == 0;
+	if (!r->listing && r->urgent)
 		(void)uv_timer_start(&r->timer, reporter_list, 0, 0);
 	else if (!r->listing && !uv_is_active((uv_handle_t *)&r->timer))
 		(void)uv_timer_start(&r->timer, reporter_list, COLLECT_MS, 0);

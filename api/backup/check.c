@@ -8,7 +8,6 @@
 #include "api/backup/check_run.h"
 #include "api/backup/request.h"
 #include "api/error.h"
-#include "manager/rules/repository_check.h"
 
 static void check_reply(struct api_req *r)
 {

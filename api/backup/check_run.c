@@ -7,7 +7,6 @@
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 #include "manager/manager_backup.h"
-#include "manager/rules/repository_check.h"
 #include "model/swarm/restic_findings.h"
 #include "model/swarm/restic_snapshot.h"
 

@@ -10,8 +10,7 @@
  */
 #pragma once
 
-#include "manager/store/store.h"
-#include "model/swarm/repository.h"
+#include "manager/manager_backup.h"
 
 struct check_run;
 struct engine;

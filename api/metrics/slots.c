@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "manager/manager.h"
-#include "manager/rules/repository_check.h"
+#include "manager/manager_backup.h"
 #include "model/swarm/verification.h"
 
 /* clang-format off */

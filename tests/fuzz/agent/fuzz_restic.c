@@ -5,13 +5,14 @@
  * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
  * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
- * agent/mover/tools/restic_report.c model/swarm/restic_key.c
+ * agent/mover/tools/restic_report.c model/swarm/restic_key.c model/swarm/restic_findings.c
  */
 #include <assert.h>
 
 #include "agent/mover/tools/restic_access.h"
 #include "agent/mover/tools/restic_report.h"
 #include "base/str.h"
+#include "model/swarm/restic_findings.h"
 #include "model/swarm/restic_key.h"
 #include "model/swarm/restic_snapshot.h"
 
@@ -31,6 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	assert(strlen(message) <= len);
 	restic_report_add(&(struct restic_report){.args = &args}, message);
+	restic_findings_add(&(struct restic_findings){0}, text);
 	(void)restic_snapshots_parse((const char *)data, size, &list, NULL);
 	LIST_EACH (s, &list) {
 		assert(restic_id_is_valid(s->id) && (s == list.v || s[-1].time <= s->time));
