@@ -32,6 +32,7 @@ foreach(call update_rules_of problem_scan_step manager_control manager_cancel ma
 endforeach()
 
 shoal_sim_seeds(sim/operator 1200 60 shoal-sim-operator)
+shoal_sim_seeds(sim/operator-backups 60 12 shoal-sim-operator --backups)
 add_test(NAME sim/operator-replay COMMAND shoal-sim-operator --seeds 1..10 --twice)
 set_tests_properties(sim/operator-replay PROPERTIES TIMEOUT 600)
 

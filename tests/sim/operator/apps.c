@@ -8,7 +8,7 @@
 
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
-#include "sim/operator/data.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/follow.h"
 
 /* ---- Releases ---- */
@@ -145,6 +145,8 @@ static void labels_fill(const struct app *a, struct strmap *labels)
 		strmap_set(labels, STICKY_LABEL, "true");
 	if (a->backs_up)
 		strmap_set(labels, BACKUP_LABEL, "* * * * *");
+	if (a->backs_up && backups.active)
+		backup_labels_set(labels);
 	standby_labels_set(a, labels);
 	if (a->role == APP_AVOIDER)
 		strmap_set(labels, AFFINITY_AVOID_LABEL, history.apps[APP_DB].name);
@@ -169,6 +171,13 @@ static void labels_fill(const struct app *a, struct strmap *labels)
 	}
 }
 
+void files_mount_add(struct container_spec *c)
+{
+	*LIST_ADD(&c->mounts) = (struct mount){.type = xstrdup("volume"),
+					       .source = xstrdup(volume_names[VOLUME_FILES]),
+					       .target = xstrdup("/files")};
+}
+
 /* A database that is not sticky is constrained to one host instead. */
 static void database_fill(const struct app *a, struct task_spec *task)
 {
@@ -176,6 +185,8 @@ static void database_fill(const struct app *a, struct task_spec *task)
 		(struct mount){.type = xstrdup("volume"),
 			       .source = xstrdup(volume_names[VOLUME_DATA]),
 			       .target = xstrdup("/data")};
+	if (backups.mounts_files)
+		files_mount_add(task->container);
 	if (a->sticky)
 		return;
 	task->placement = xcalloc(1, sizeof *task->placement);
@@ -278,6 +289,8 @@ static void protection_choose(void)
 	db->starts_first = false;
 	db->backs_up = chance(60);
 	db->standby = chance(50) ? STANDBY_AUTOMATIC : chance(60) ? STANDBY_MANUAL : STANDBY_NONE;
+	if (backups.active)
+		backups_choose(db);
 }
 
 static void dependency_choose(void)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "sim/operator/backups.h"
 #include "sim/operator/life.h"
 
 /* After these times a drain may exceed the budget: if the successor has no node, and at all. */
@@ -66,6 +67,14 @@ static const struct {
 	[CHECK_NO_RECOVERY] = {"no-recovery", 0},
 	[CHECK_OLD_RELEASE] = {"old-release", 0},
 	[CHECK_HALF_DONE] = {"half-done", 0},
+	[CHECK_DISTURBED_SLOT] = {"disturbed-slot", 0},
+	[CHECK_SCRATCH_LEFT] = {"scratch-left", 0},
+	[CHECK_ENDLESS_VERIFICATION] = {"endless-verification", 0},
+	[CHECK_FALSE_VERIFICATION] = {"false-verification", 0},
+	[CHECK_SNAPSHOT_IN_USE] = {"snapshot-in-use", 0},
+	[CHECK_FALSE_BACKUP] = {"false-backup", 0},
+	[CHECK_SILENT_DAMAGE] = {"silent-damage", 0},
+	[CHECK_WRONG_RESTORE] = {"wrong-restore", 0},
 	[CHECK_SIMULATION] = {"simulation", 0},
 };
 
@@ -131,7 +140,9 @@ void check_container_start(const struct sim_container *c)
 		check_life_start(c);
 	else if (c->release->app->role == APP_DB)
 		volume_write(c);
-	if (!c->one_off)
+	if (c->release->app->role == APP_STAGING)
+		check_staging_start(c);
+	else if (!c->one_off)
 		check_release_start(c);
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/life.h"
 
 #define OPERATION_US (120 * SECOND) /* for an operation to end, without faults */
@@ -42,12 +43,14 @@ const char *data_snapshot(void)
 
 char *snapshot_id(const unsigned data[VOLUMES])
 {
-	return xasprintf("%056x%08x", data[VOLUME_FILES], data[VOLUME_DATA]);
+	unsigned number = backups.active ? (unsigned)saved_snapshots.n + 1 : 0;
+
+	return xasprintf("%08x%048x%08x", number, data[VOLUME_FILES], data[VOLUME_DATA]);
 }
 
 unsigned snapshot_contents(const char *id, enum volume_index v)
 {
-	return (unsigned)(strtoull(id, NULL, 16) >> 32 * v);
+	return (unsigned)(strtoull(id + 8, NULL, 16) >> 32 * v);
 }
 
 bool data_is_unavailable(void)
@@ -86,6 +89,10 @@ void data_write(const struct sim_container *c)
 
 	if (life.active) {
 		life_write(c);
+		return;
+	}
+	if (c->release->app->role == APP_STAGING) {
+		volume_write_next(h, VOLUME_FILES);
 		return;
 	}
 	volume_write_next(h, VOLUME_DATA);
@@ -159,7 +166,8 @@ static void success_check(const struct slot_operation *op)
 	} else if (op->kind == OPERATION_RESTORE) {
 		owner_set(to,
 			  op->source ? kept_contents(to, op->source)
-				     : snapshot_contents(op->snapshot, VOLUME_DATA),
+				     : snapshot_contents(op->snapshot,
+							 op->foreign ? VOLUME_FILES : VOLUME_DATA),
 			  false);
 	} else {
 		if (to->volumes[VOLUME_DATA].exists &&

@@ -5,6 +5,7 @@
 
 #include "manager/problems/scan.h"
 #include "model/value/labels.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/life.h"
 
 #define NOTICE_US (10 * SECOND)  /* for the managers to act on a failure */
@@ -188,6 +189,8 @@ void check_state(void)
 		check_life_state();
 	else
 		check_data_state(s);
+	if (backups.active)
+		check_backups_state(s);
 	EACH_APP (a) {
 		const struct service *service = app_service(s, a);
 

@@ -60,9 +60,9 @@ void movers_object_changed(const struct object *old, const struct object *cur);
 const char *kept_choose(struct host *h);
 unsigned kept_contents(struct host *h, const char *name);
 
-/* ---- restic.c ---- */
+/* ---- repository.c ---- */
 
-/* Records a successful retention, which removes nothing, if one is due. */
+/* Records a successful retention if one is due. It removes snapshots only with backups.h. */
 void retention_tick(const struct store *s);
 
 /* ---- shims.c ---- */
@@ -90,7 +90,7 @@ bool data_is_unavailable(void);
 /* Return NULL if there is none. */
 struct host *data_owner(void);
 const char *data_snapshot(void);
-/* Returns the ID of a snapshot with these contents. The caller frees it. */
+/* Returns the ID of the next snapshot, which has these contents. The caller frees it. */
 char *snapshot_id(const unsigned data[VOLUMES]);
 /* Returns the contents of a volume in the snapshot with this ID. */
 unsigned snapshot_contents(const char *id, enum volume_index v);

@@ -17,7 +17,7 @@
 #include "base/limits/daemon.h"
 #include "base/str.h"
 #include "model/swarm/grant.h"
-#include "sim/operator/daemon.h"
+#include "sim/operator/backups.h"
 
 #define DAMAGED UINT_MAX /* as the contents of a file */
 #define NUMBER_LEN 10
@@ -253,7 +253,12 @@ static bool instant_exists(const unsigned data[VOLUMES], unsigned set)
 		for (enum volume_index v = 0; v < VOLUMES; v++)
 			if (set & 1u << v)
 				same = same && instants.v[i].data[v] == data[v];
-		if (same)
+		/* A restore from another service gives a volume the contents of the other. */
+		if (same ||
+		    (backups.active && ((set == 1u << VOLUME_DATA &&
+					 instants.v[i].data[VOLUME_FILES] == data[VOLUME_DATA]) ||
+					(set == 1u << VOLUME_FILES &&
+					 instants.v[i].data[VOLUME_DATA] == data[VOLUME_FILES]))))
 			return true;
 	}
 	return false;

@@ -110,6 +110,7 @@ static void fault_fire(void *arg)
 
 	if (!history.faulty)
 		return;
+	history.faults_fired++;
 	if (history.requesting) /* the operator always learns whether a request was accepted */
 		fault_schedule(SECOND);
 	else if (history.protects && chance(60))

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "model/value/labels.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/follow.h"
 #include "sim/operator/life.h"
 
@@ -286,6 +287,8 @@ static void step(void)
 		fault_schedule(chance(50) ? 8 * SECOND : 30 * SECOND);
 	if (following.kind)
 		step_follow(&apps[APP_WEB]);
+	else if (backups.active && chance(70))
+		step_backups(&apps[APP_DB]);
 	else if (history.protects && chance(75))
 		step_data(&apps[APP_DB]);
 	else if (apps[APP_DB].used)
@@ -428,9 +431,11 @@ static void recover(void)
 static void history_play(void)
 {
 	const struct history_options *o = history.options;
+	bool data = o->data || o->backups;
 
-	life.active = o->life || (!o->data && !o->follow && o->seed % PROTECTS_EVERY == LIFE_AT);
-	history.protects = life.active || o->data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
+	backups.active = o->backups;
+	life.active = o->life || (!data && !o->follow && o->seed % PROTECTS_EVERY == LIFE_AT);
+	history.protects = life.active || data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
 	if (!history.protects && (o->follow || o->seed % PROTECTS_EVERY == FOLLOWS_AT))
 		following.kind = chance(50) ? FOLLOWS_TAG : FOLLOWS_BRANCH;
 	history.managers = chance(following.kind ? 25 : 12) ? 3 : 1;
@@ -450,6 +455,8 @@ static void history_play(void)
 	recover();
 	if (history.protects)
 		check_data_settled();
+	if (backups.active)
+		backups_finish(&history.apps[APP_DB]);
 }
 
 void history_run(const struct history_options *options, struct history_result *ret)

@@ -38,7 +38,8 @@ enum role {
 	APP_AVOIDER,
 	APP_ONCE,
 	APP_CRON,
-	APP_WORKER, /* this and the following are those of life.h */
+	APP_STAGING, /* see backups.h */
+	APP_WORKER,  /* this and the following are those of life.h */
 	APP_REPORT,
 	APP_HOG,
 	APPS
@@ -175,6 +176,7 @@ struct history {
 		earlier_jump_at;   /* when the clocks last jumped forward, and before that */
 	bool faulty;               /* the history has faults */
 	unsigned open_faults;      /* that have not been repaired yet */
+	unsigned faults_fired;     /* also those that disturb no deployment */
 	uint64_t fault_at;         /* when a fault last began or ended */
 	unsigned load;             /* on the web server, in tasks that it would keep busy */
 	bool requesting;           /* a command awaits its response */
@@ -297,6 +299,7 @@ const char *release_name(const struct release *r);
 struct release *release_of(const struct task_spec *spec);
 void release_apply(const struct release *r, struct service_spec *spec);
 void standby_labels_set(const struct app *a, struct strmap *labels);
+void files_mount_add(struct container_spec *c);
 /* Fills in the app's specification as the operator has written it. Free it with table_done(). */
 void app_spec(const struct app *a, struct service_spec *ret);
 /* Return NULL for another service, or if the service does not exist yet. */

@@ -8,11 +8,12 @@
 #include <string.h>
 
 #include "agent/engine/engine_mover.h"
+#include "agent/mover/files/copy.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "model/value/features.h"
-#include "sim/operator/daemon.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/flaws.h"
 
 #define LATENCY_US (20 * SIM_MS)
@@ -147,6 +148,19 @@ static void description_fill(const struct host *h, struct node_description *d)
 	d->feature_level = FEATURE_LEVEL;
 }
 
+static void creations_fill(const struct host *h, struct sticky_volumes *ret)
+{
+	auto_free char *volumes = xasprintf(DISK_ROOT "%u/volumes", h->node.place);
+
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
+		struct volume about = {0};
+
+		if (volume_read_plain(volumes, volume_names[v], &about, &(struct err){0}) == 0)
+			sticky_creation_add(ret, volume_names[v], about.created_ns);
+		table_done(&volume_table, &about);
+	}
+}
+
 void host_describe(struct host *h)
 {
 	struct control_request *r;
@@ -161,6 +175,8 @@ void host_describe(struct host *h)
 	for (enum volume_index v = 0; v < VOLUMES; v++)
 		if (flaw != FLAW_VOLUMES_UNREPORTED && host_volumes(h) & 1u << v)
 			sticky_digest_add(&r->description->volumes->names, volume_names[v]);
+	if (backups.active)
+		creations_fill(h, r->description->volumes);
 	request_post(r);
 }
 

@@ -8,12 +8,14 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/str.h"
 #include "manager/member/member.h"
 #include "model/swarm/cluster.h"
 #include "model/value/features.h"
 #include "node/leader/duties.h"
 #include "node/leader/repository_maintenance.h"
 #include "node/leader/retention_delays.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/follow.h"
 #include "sim/operator/life.h"
 #include "unit/wrap.h"
@@ -80,13 +82,21 @@ static void on_changed(void *arg, const struct object *old, const struct object 
 	*LIST_ADD(&m->batch) = (struct change_seen){old, cur};
 }
 
+static bool is_of_staging(const struct object *o)
+{
+	return o->kind == KIND_SLOT_DATA &&
+	       str_same(((const struct slot_data *)o)->service_name, STAGING);
+}
+
 static void data_changes_check(const struct manager_life *m, enum object_kind kind)
 {
 	LIST_EACH (c, &m->batch) {
 		if ((c->cur ? c->cur : c->old)->kind != kind)
 			continue;
 		movers_object_changed(c->old, c->cur);
-		if (life.active)
+		if (backups.active && kind == KIND_SLOT_DATA)
+			check_backups_change((const void *)c->old, (const void *)c->cur);
+		if (life.active || is_of_staging(c->cur ? c->cur : c->old))
 			continue;
 		if (kind == KIND_SLOT_DATA)
 			check_data_change((const void *)c->old, (const void *)c->cur);
@@ -326,7 +336,7 @@ struct clock_mark __wrap_manager_clock_mark(const struct manager_life *m, int64_
 
 /* ---- Lives ---- */
 
-/* The two duties that run restic do not start. restic.c and steps_life.c stand in for them. */
+/* The two duties that run restic do not start. repository.c and steps_life.c stand in for them. */
 STUB(repository_maintenance_start, struct repository_maintenance *,
      (struct manager * m, struct engine *engine), NULL);
 

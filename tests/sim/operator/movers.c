@@ -18,7 +18,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "manager/rules/volume_orders.h"
-#include "sim/operator/daemon.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/flaws.h"
 
 #define LATENCY_US (20 * SIM_MS)
@@ -109,10 +109,22 @@ void wrap_log_line(enum log_level level, const char *format, ...)
 
 static void activity_trace(const struct activity *x, const char *text)
 {
-	static const char *const names[ORDER_ACTION_MAX] = {
-		"",          "prepare",    "receive",     "send live", "send final",
-		"replicate", "back up",    "fetch",       "install",   "retire",
-		"discard",   "hold lease", "grant lease", "expire",    "copy kept"};
+	static const char *const names[ORDER_ACTION_MAX] = {"",
+							    "prepare",
+							    "receive",
+							    "send live",
+							    "send final",
+							    "replicate",
+							    "back up",
+							    "fetch",
+							    "install",
+							    "retire",
+							    "discard",
+							    "hold lease",
+							    "grant lease",
+							    "expire",
+							    "copy kept",
+							    [ORDER_VERIFY] = "verify"};
 
 	trace("    %s: %s: %s", engine_host(x->engine)->node.name,
 	      str_or_empty(names[x->order.action]), text);
@@ -237,6 +249,7 @@ void mover_start(struct host *h)
 	if (mover_recover(site->engine, &e) < 0)
 		sim_fail(&history.sim, "cannot start the daemon of %s: %s", h->node.name, e.msg);
 	shims_restore(h);
+	verifiers_restore(h);
 	mover_open(site->engine);
 	starting = false;
 	mover_attach(h);
@@ -251,6 +264,8 @@ void mover_kill(struct host *h, bool power)
 	site->engine = NULL;
 	site->powerless = power;
 	shims_disconnect(h);
+	if (power)
+		verifiers_stop(h);
 	if (power)
 		disk_lose_power(h);
 	else

@@ -6,19 +6,13 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_cache.h"
 #include "base/str.h"
-#include "manager/rules/maintenance.h"
-#include "model/swarm/restic_snapshot.h"
-#include "sim/operator/daemon.h"
-
-struct saved_snapshot {
-	char *id;
-	json_t *listing;    /* as `restic snapshots` prints it */
-	struct file *files; /* a version */
-};
+#include "manager/rules/slot_volumes.h"
+#include "sim/operator/backups.h"
 
 struct restic {
 	struct host *host;
 	struct restic_command command; /* without its pointers to data */
+	char *repository;              /* its ID */
 	struct strs args;
 	struct file *dir;
 	struct thread *thread;
@@ -27,15 +21,27 @@ struct restic {
 	struct err err;
 };
 
-static LIST_OF(struct saved_snapshot) repository;
+struct saved_snapshots saved_snapshots;
+
+struct saved_snapshot *saved_snapshot_find(const char *id)
+{
+	for (size_t i = saved_snapshots.n; i-- > 0;)
+		if (str_same(saved_snapshots.v[i].id, id))
+			return &saved_snapshots.v[i];
+	return NULL;
+}
+
+bool saved_snapshot_is_in(const struct saved_snapshot *s, const char *repository)
+{
+	return s && !s->removed && str_same(s->repository, repository);
+}
 
 /* Returns the snapshot that the last argument names, or NULL. */
 static const struct saved_snapshot *snapshot_find(const struct restic *r)
 {
-	for (size_t i = repository.n; i-- > 0;)
-		if (str_same(repository.v[i].id, r->args.v[r->args.n - 1]))
-			return &repository.v[i];
-	return NULL;
+	const struct saved_snapshot *s = saved_snapshot_find(r->args.v[r->args.n - 1]);
+
+	return saved_snapshot_is_in(s, r->repository) ? s : NULL;
 }
 
 static json_t *listing_make(const struct restic *r, const char *id)
@@ -76,21 +82,45 @@ static void backup_run(struct restic *r)
 	version_read(s.files, "a backup", data);
 	s.id = snapshot_id(data);
 	s.listing = listing_make(r, s.id);
-	*LIST_ADD(&repository) = s;
+	s.repository = xstrdup(r->repository);
+	*LIST_ADD(&saved_snapshots) = s;
 	trace("    %s has backed up write %u", r->host->node.name, data[VOLUME_DATA]);
 	line = xasprintf("{\"snapshot_id\":\"%s\"}", s.id);
 	r->command.line(r->command.arg, line);
 }
 
-static void listing_print(struct buf *out)
+static void listing_print(const char *repository, struct buf *out)
 {
 	json_auto_t *all = json_array();
 	auto_free char *text = NULL;
 
-	LIST_EACH (s, &repository)
-		(void)json_array_append(all, s->listing);
+	LIST_EACH (s, &saved_snapshots)
+		if (saved_snapshot_is_in(s, repository))
+			(void)json_array_append(all, s->listing);
 	text = json_dumps(all, 0);
 	(void)buf_addf(out, "%s", text);
+}
+
+void snapshots_list(const struct store *s, struct restic_snapshots *ret)
+{
+	auto_buf text = BUF_INIT(SIZE_MAX);
+	struct err e = ERR_INIT;
+
+	listing_print(store_repository(s)->repository.id, &text);
+	if (restic_snapshots_parse(text.p, text.len, ret, &e) < 0)
+		check_fail(CHECK_SIMULATION, "cannot list the snapshots: %s", e.msg);
+}
+
+/* Like restic, it restores what it can of a damaged snapshot, and then fails. */
+static void restore_run(struct restic *r, const struct saved_snapshot *s)
+{
+	struct file *volumes = file_make(r->dir, &RESTIC_VOLUMES[1], true);
+
+	files_copy(s->files, volumes);
+	if (!s->damaged)
+		return;
+	file_fill(file_find(volumes->children, "_data/table"), "", 0);
+	(void)err_set(&r->err, -EIO, "restic has found damaged data");
 }
 
 static void command_run(void *arg)
@@ -112,9 +142,9 @@ static void command_run(void *arg)
 	} else if (saves) {
 		backup_run(r);
 	} else if (restores) {
-		files_copy(s->files, file_make(r->dir, &RESTIC_VOLUMES[1], true));
+		restore_run(r, s);
 	} else if (str_same(name, "snapshots") && str_has_prefix(r->args.v[r->args.n - 1], "--")) {
-		listing_print(&r->output);
+		listing_print(r->repository, &r->output);
 	} else if (str_same(name, "snapshots")) {
 		auto_free char *text = s ? json_dumps(s->listing, 0) : NULL;
 
@@ -131,6 +161,7 @@ static void command_on_done(void *arg)
 	r->command.done(r->command.arg, r->err.code, &r->output, &r->err);
 	buf_done(&r->output);
 	strs_done(&r->args);
+	free(r->repository);
 }
 
 WRAP(engine_restic_run);
@@ -140,6 +171,7 @@ struct restic *wrap_engine_restic_run(struct engine *engine, const struct restic
 
 	*r = (struct restic){.host = engine_host(engine),
 			     .command = *c,
+			     .repository = xstrdup(c->repository->id),
 			     .dir = c->dir ? file_at(c->dir) : NULL,
 			     .output = BUF_INIT(SIZE_MAX)};
 	for (const char *const *arg = c->args; *arg; arg++)
@@ -161,21 +193,3 @@ void wrap_engine_restic_cancel(struct restic *r)
 /* The model prints the full ID. */
 STUB(restic_cache_snapshot, char *,
      (const struct engine *engine, const char *id, const char *prefix), xstrdup(prefix));
-
-/*
- * Stands in for node/leader/repository_maintenance.c. A backup that has outlasted its interval
- * waits for this.
- */
-void retention_tick(const struct store *s)
-{
-	CLEANUP(strs_done) struct strs snapshots = {0};
-	struct swarm_repository result = {.prune = {.ended = wall_ns(), .succeeded = wall_ns()}};
-
-	if (!store_repository(s) || maintenance_forget_due(s, wall_ns(), &snapshots) > wall_ns())
-		return;
-	request_post(
-		table_dup(&control_request_table,
-			  &(struct control_request){.op = CONTROL_REPOSITORY_RESULT,
-						    .version = store_repository(s)->o.version.index,
-						    .repository = &result}));
-}

@@ -55,6 +55,14 @@ enum check {
 	CHECK_NO_RECOVERY,
 	CHECK_OLD_RELEASE,
 	CHECK_HALF_DONE,
+	CHECK_DISTURBED_SLOT,
+	CHECK_SCRATCH_LEFT,
+	CHECK_ENDLESS_VERIFICATION,
+	CHECK_FALSE_VERIFICATION,
+	CHECK_SNAPSHOT_IN_USE,
+	CHECK_FALSE_BACKUP,
+	CHECK_SILENT_DAMAGE,
+	CHECK_WRONG_RESTORE,
 	CHECK_SIMULATION, /* a crash, or a failed check of Raft */
 	CHECKS
 };
@@ -65,6 +73,7 @@ struct history_options {
 	bool data;       /* the history is one of those that data.h describes, whatever its seed */
 	bool follow;     /* the same for follow.h */
 	bool life;       /* the same for life.h */
+	bool backups;    /* the same for backups.h; no seed is one without this */
 	bool keep_going; /* continue after a failed check */
 };
 

@@ -14,7 +14,7 @@
 #include "base/str.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/shim/shim_proto.h"
-#include "sim/operator/daemon.h"
+#include "sim/operator/backups.h"
 
 #define LATENCY_US (2 * SIM_MS)
 
@@ -145,7 +145,7 @@ struct container *wrap_container_by_id(struct engine *engine, const char *id)
 {
 	struct record *r = record_find(engine_host(engine), id);
 
-	return r ? &r->c : NULL;
+	return r ? &r->c : verifier_record(engine_host(engine), id);
 }
 
 /* A record's cgroup is its ID. */
@@ -309,6 +309,7 @@ void shims_shutdown(void *host)
 	for (struct sim_container *c = h->containers; c; c = c->next)
 		if (c->running && shim_stop_begin(c))
 			container_signal(c);
+	verifiers_stop(h);
 	(void)host_after(h, SHIM_RETRY_US, shims_shutdown, h);
 }
 

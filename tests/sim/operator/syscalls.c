@@ -167,6 +167,8 @@ int wrap_open(const char *path, int flags, ...)
 
 STUB(open_below, int, (int root, const char *path, int flags),
      descriptor_open(file_below(root, path)));
+STUB(open_below_links, int, (int root, const char *path, int flags),
+     descriptor_open(file_below(root, path)));
 
 WRAP(close);
 int wrap_close(int fd)
