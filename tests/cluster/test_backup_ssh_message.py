@@ -13,7 +13,7 @@ from trafficlib import HUB, host
 
 pytestmark = pytest.mark.slow
 PORT = 2222
-REPEATS = 4  # LIMIT_RESTIC_SSH_REPEATS
+REPEATS = 8  # LIMIT_RESTIC_SSH_REPEATS
 
 # It prints what the server sends, and then waits so that restic has read that.
 SSH = """

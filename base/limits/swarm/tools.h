@@ -17,7 +17,7 @@
 #define LIMIT_RESTIC_LOCK_S 2100       /* wait for a lock; to restic, one is stale after 1800 s */
 #define LIMIT_RESTIC_RELEASE_MS 20000  /* time for removing the lock of a run that has stalled */
 #define LIMIT_RESTIC_RETRY_S 60        /* the longest delay between two attempts to get it */
-#define LIMIT_RESTIC_SSH_REPEATS 4u    /* attempts to learn why ssh has failed */
+#define LIMIT_RESTIC_SSH_REPEATS 8u    /* attempts to learn why ssh has failed */
 #define LIMIT_RESTIC_OPEN_ATTEMPTS 3u  /* and to reach a repository, which take about 3 s */
 #define LIMIT_RESTIC_LIST_REPEATS 4u   /* of a listing from which a snapshot has vanished */
 #define LIMIT_RESTIC_CACHE (2LL << 30) /* bytes above which the cache is emptied between runs */
