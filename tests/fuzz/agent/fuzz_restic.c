@@ -5,7 +5,7 @@
  * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
  * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
- * agent/mover/tools/restic_report.c model/swarm/restic_key.c model/swarm/restic_findings.c
+ * Covers: agent/mover/tools/restic_report.c model/swarm/restic_key.c model/swarm/restic_findings.c
  */
 #include <assert.h>
 
