@@ -168,6 +168,8 @@ static int check_record(struct control *c, const struct swarm_repository *old,
 	repository_check_record(&next->check, &result, c->now_ns);
 	image_backups_lose(next->images, &given->check.missing);
 	strs_done(&result.missing);
+	if (given->keys.fault && old->keys.checked) /* a new password has cleared `checked` */
+		str_set(&next->keys.fault, given->keys.fault);
 	changes_update(c->out, &old->o, &next->o, c->now_ns);
 	return 0;
 }

@@ -4,6 +4,8 @@
  * manager/rules/repository_check.h has the schedule, and api/backup/check_run.h the commands. A
  * check takes no lock, so the leader's own retention waits for it here. A new leader repeats a
  * check that was interrupted.
+ *
+ * restic's check uses the nodes' key and reads no other, so a probe of the keys follows it.
  */
 #include "node/leader/repository_checker.h"
 
@@ -15,6 +17,7 @@
 #include "base/timers.h"
 #include "manager/member/member.h"
 #include "manager/rules/repository_check.h"
+#include "node/leader/repository_keys.h"
 #include "node/leader/repository_maintenance.h"
 
 #define POLL_MS 250 /* after a change of the store, and while a job of the maintenance runs */
@@ -31,8 +34,10 @@ struct repository_checker {
 	/* A check has these in turn. */
 	struct check_run *run;
 	struct swarm_repository *result; /* it stays until the store has it */
+	struct key_check *probe;
 	struct manager_call *call;
-	struct repository access; /* what the check uses */
+	struct repository access;    /* what the check uses */
+	struct repository_keys keys; /* the stored ones that the probe has started from */
 };
 
 static void checker_arm(struct repository_checker *c, uint64_t delay_ms)
@@ -46,9 +51,11 @@ static void check_drop(struct repository_checker *c)
 {
 	if (c->run)
 		check_run_cancel(TAKE_PTR(c->run));
+	key_check_cancel(TAKE_PTR(c->probe));
 	manager_cancel(TAKE_PTR(c->call));
 	table_free(&swarm_repository_table, TAKE_PTR(c->result));
 	table_done(&repository_table, &c->access);
+	table_done(&repository_keys_table, &c->keys);
 	(void)repository_maintenance_hold(c->maintenance, MAINTENANCE_HOLD_NOTHING);
 }
 
@@ -66,25 +73,41 @@ static void check_recorded(void *arg, int status, const struct control_answer *a
 }
 
 /* The write would make a running job of the maintenance start again, so it waits for that. */
-static void check_record(struct repository_checker *c)
+static void check_record(struct repository_checker *c, const struct repository_keys *stored)
 {
 	const struct control_request r = {.op = CONTROL_REPOSITORY_RESULT, .repository = c->result};
 	struct manager_call *call;
 
+	if (!table_equal(&repository_keys_table, stored, &c->keys)) /* the probe is out of date */
+		str_set(&c->result->keys.fault, NULL);
 	if (!repository_maintenance_hold(c->maintenance, MAINTENANCE_HOLD_ALL))
 		checker_arm(c, POLL_MS);
 	else if ((call = manager_control(c->manager, &r, check_recorded, c)))
 		c->call = call;
 }
 
+static void probe_ended(void *arg, const struct repository_keys *keys)
+{
+	struct repository_checker *c = arg;
+
+	c->probe = NULL;
+	str_set(&c->result->keys.fault, keys->fault);
+	checker_arm(c, 0);
+}
+
 static void check_ended(void *arg, struct swarm_repository *result, const struct err *e)
 {
 	struct repository_checker *c = arg;
+	const struct swarm_repository *r = store_repository(manager_store(c->manager));
 
 	if (e->code)
 		log_error("the check of the backup repository has failed: %s", err_text(e));
 	c->run = NULL;
 	c->result = table_dup(&swarm_repository_table, result);
+	if (r && r->keys.checked && !r->keys.fault) {
+		table_copy(&repository_keys_table, &c->keys, &r->keys);
+		c->probe = key_probe_start(c->engine, r, probe_ended, c);
+	}
 	checker_arm(c, 0);
 }
 
@@ -118,10 +141,10 @@ static void checker_fire(struct world_timer *t)
 	c->soon = false;
 	if (!r || (c->access.id && !table_equal(&repository_table, &c->access, &r->repository)))
 		check_drop(c);
-	if (!r || c->run || c->call)
+	if (!r || c->run || c->probe || c->call)
 		return;
 	if (c->result)
-		check_record(c);
+		check_record(c, &r->keys);
 	else
 		check_begin(c, s);
 }

@@ -25,7 +25,7 @@ struct key_check {
 	struct repository repository;
 	struct repository_keys keys; /* the stored ones, which become the result */
 	bool removes;
-	bool probes;   /* it only opens the repository, and reports nothing but a fault */
+	bool probes;   /* it takes no lock, and reports nothing but a fault */
 	size_t unread; /* the number of user's keys whose files are still to be compared */
 
 	struct restic *restic;
@@ -206,19 +206,31 @@ struct key_check *key_check_start(struct engine *engine, const struct swarm_repo
 	return k;
 }
 
-static void probe_passed(struct key_check *k, const struct buf *output)
+static void probe_listed(struct key_check *k, const struct buf *output)
 {
-	check_end(k, NULL);
+	CLEANUP(strs_done) struct strs listed = {0};
+	auto_free char *text = xstrdup(buf_text(output));
+
+	for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
+		if (restic_id_is_valid(line))
+			strs_add(&listed, line);
+	LIST_EACH (key, &k->keys.user)
+		if (!restic_key_id_find(&listed, key->key)) {
+			check_fault(k,
+				    xasprintf("key %.8s has been replaced or removed", key->key));
+			return;
+		}
+	k->unread = k->keys.user.n;
+	check_advance(k);
 }
 
-/* Starts a check of only the nodes' key, which takes no lock. */
-static struct key_check *key_probe_start(struct engine *engine, const struct swarm_repository *r,
-					 key_check_done *done, void *arg)
+struct key_check *key_probe_start(struct engine *engine, const struct swarm_repository *r,
+				  key_check_done *done, void *arg)
 {
 	struct key_check *k = check_new(engine, r, done, arg);
 
 	k->probes = true;
-	check_run(k, (const char *[]){"list", "keys", NULL}, probe_passed);
+	check_run(k, (const char *[]){"list", "keys", NULL}, probe_listed);
 	return k;
 }
 

@@ -21,6 +21,9 @@ typedef void key_check_done(void *arg, const struct repository_keys *keys);
 /* Starts a check, which copies what it needs of `r`. */
 struct key_check *key_check_start(struct engine *engine, const struct swarm_repository *r,
 				  key_check_done *done, void *arg);
+/* Likewise, but takes no lock. It can only add a fault, and reports no error. */
+struct key_check *key_probe_start(struct engine *engine, const struct swarm_repository *r,
+				  key_check_done *done, void *arg);
 /* Ends the check without calling `done`. It accepts NULL. */
 void key_check_cancel(struct key_check *k);
 
