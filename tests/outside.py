@@ -339,3 +339,16 @@ def postgres_archive(path):
     return root_archive(path, [programs / name for name in ("postgres", "initdb", "psql", "pg_isready")],
                         [programs.parent / "lib", f"/usr/share/postgresql/{version}", "/usr/share/zoneinfo/Etc"],
                         {"start": POSTGRES_START})
+
+
+MARIADB_START = """#!/bin/sh
+mkdir -p /data/mariadb
+exec mariadbd --no-defaults --user=root --datadir=/data/mariadb --socket=/tmp/mariadb --skip-grant-tables \\
+    --skip-networking --innodb-log-file-size=8M --innodb-buffer-pool-size=8M
+"""
+
+
+def mariadb_archive(path):
+    """Like postgres_archive(), for MariaDB in /data/mariadb. The client `mariadb` needs --socket=/tmp/mariadb."""
+    programs = [debian_program("mariadb-server", name) for name in ("/usr/sbin/mariadbd", "mariadb")]
+    return root_archive(path, programs, files={"start": MARIADB_START})

@@ -229,23 +229,11 @@ def test_the_last_free_space_is_left_to_the_task(swarm, repository):
         wait_for("no container", lambda: not ok(swarm, "m1", "ps", "-aq", "--filter=name=full"), LONG_S)
 
 
-MARIADB_START = """#!/bin/sh
-mkdir -p /data/mariadb
-exec mariadbd --no-defaults --user=root --datadir=/data/mariadb --socket=/tmp/mariadb --skip-grant-tables \\
-    --skip-networking --innodb-log-file-size=8M --innodb-buffer-pool-size=8M
-"""
-
-
-def mariadb_archive(path):
-    programs = [outside.debian_program("mariadb-server", name) for name in ("/usr/sbin/mariadbd", "mariadb")]
-    return outside.root_archive(path, programs, files={"start": MARIADB_START})
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("name, archive, directory, sql, prepare", [
     ("postgres", outside.postgres_archive, "/var/lib/postgresql/data", "psql -h 127.0.0.1 -U postgres -Atc",
      "CREATE SCHEMA shop"),
-    ("mariadb", mariadb_archive, "/data/mariadb", "mariadb --no-defaults --socket=/tmp/mariadb -Ne",
+    ("mariadb", outside.mariadb_archive, "/data/mariadb", "mariadb --no-defaults --socket=/tmp/mariadb -Ne",
      "CREATE DATABASE shop")], ids=["postgres", "mariadb"])
 def test_a_database_recovers_and_an_emptied_one_is_refused(swarm, repository, name, archive, directory, sql, prepare):
     ok(swarm, "m1", "import", path := archive(swarm.base / f"{name}.tar"), f"{name}:1")
