@@ -339,7 +339,7 @@ def test_an_older_or_foreign_program_is_refused(tmp_path, change, needed, found)
     status.parent.mkdir(parents=True)
     status.write_text(re.sub(*change, run("dpkg-query", "--admindir", outside.programs_root() / "var/lib/dpkg",
                                           "--status", "haproxy", "restic")))
-    done = attempt(RELEASE, "--build", BUILD, "--programs", tmp_path / "root", "--out", tmp_path / "out")
+    done = attempt(RELEASE, "--build", BUILD, "--haproxy", tmp_path / "root", "--out", tmp_path / "out")
     assert done.returncode == 1 and re.search(f"needs {needed} or later for .*, and it has {found};", done.stderr)
     assert not (tmp_path / "out").exists()
 
