@@ -4,6 +4,7 @@ What a backup of a slot's volumes saves, and what a restore accepts from a repos
 
 import json
 import os
+import re
 import shutil
 import stat
 import subprocess
@@ -86,8 +87,8 @@ def test_a_restore_and_plain_restic_reproduce_the_files(swarm, repository):
     db.back_up("again")
     first, second = saved(repository, "exact")
     assert first["hostname"] == swarm.get("m1", "/swarm")["ID"] and series(first) == series(second)
-    assert {tag.partition("history=")[0] for tag in series(first)} == {"shoal", "service=exact", "slot=1",
-                                                                       "stack=shop", ""}
+    named = {re.sub("^(history|stack-life)=.+", r"\1", tag) for tag in series(first)}
+    assert named == {"shoal", "service=exact", "slot=1", "stack=shop", "history", "stack-life"}
 
 
 @pytest.mark.slow
