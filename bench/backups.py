@@ -50,16 +50,16 @@ def verification_figures(api: Any, service: str, directory: Path, key: str) -> d
     os.sync()
     start = time.perf_counter()
     run = api.ask("POST", f"/services/{service}/verify?slot=1")["ID"]
-    ended = wait_until("the verification ends", lambda: (v := slot_part(api, service, "Verification")).get("RunID") == run
-                       and not v["Running"] and v, 10 * POLL_S, PATIENCE_S)
+    ended = wait_until("the verification ends", lambda: (v := slot_part(api, service, "Verification"))
+                       and v.get("RunID") == run and not v["Running"] and v, 10 * POLL_S, PATIENCE_S)
     ours = float(since_ms(start))
     if ended.get("Error"):
         raise RuntimeError(ended["Error"])
     os.sync()
     start = time.perf_counter()
     subprocess.run(["restic", "--quiet", "--repo", directory / "shoal", "--password-file", directory / "password",
-                    "--cache-dir", directory / "empty-cache", "--key-hint", key, "--no-lock", "restore", ended["Snapshot"],
-                    "--target", directory / "restored"], check=True, stdout=subprocess.DEVNULL)
+                    "--cache-dir", directory / "empty-cache", "--key-hint", key, "--no-lock", "restore",
+                    ended["Snapshot"], "--target", directory / "restored"], check=True, stdout=subprocess.DEVNULL)
     plain, application = float(since_ms(start)), ended["Report"]["StartDuration"] / 1e6
     shutil.rmtree(directory / "restored")
     return {"backup_verify": ours, "backup_verify_restic": plain, "backup_verify_start": application,

@@ -208,8 +208,8 @@ static void verification_send(struct backup_request *b)
 		return;
 	w.store = manager_store(m);
 	(void)api_slot_arg(r, &w.slot);
-	chosen = backup_snapshot_choose(b, store_cluster(w.store)->o.id, snapshot_is_verifiable,
-					&w);
+	chosen =
+		backup_snapshot_choose(b, store_cluster(w.store)->o.id, snapshot_is_verifiable, &w);
 	if (chosen && !snapshot_is_wanted(chosen, &w))
 		(void)err_set(&r->err, -ENOENT,
 			      "snapshot %.8s is not of this slot; see `shoal backup ls`",

@@ -200,11 +200,11 @@ struct slot_data {
 	struct strmap volumes;
 	struct strs borrowed; /* those that only other members write to; its backups lack them */
 	LIST_OF(struct slot_member) members;
-	char *error;                      /* why it has no volumes that can be copied */
-	uint64_t takeover;                /* the latest one (generation.h) that it has seen */
-	struct slot_operation *operation; /* the latest one, or NULL */
-	struct slot_standby *standby;     /* NULL without the label */
-	struct slot_backup *backup;       /* NULL without the label or a run */
+	char *error;                            /* why it has no volumes that can be copied */
+	uint64_t takeover;                      /* the latest one (generation.h) that it has seen */
+	struct slot_operation *operation;       /* the latest one, or NULL */
+	struct slot_standby *standby;           /* NULL without the label */
+	struct slot_backup *backup;             /* NULL without the label or a run */
 	struct slot_verification *verification; /* likewise; see verification.h */
 	LIST_OF(struct slot_cleanup) cleanups;
 	struct strs spared; /* of an expired stack: the volumes that stay despite their mark */

@@ -68,8 +68,8 @@ struct volume_order {
 	bool diverged;
 	char *last_copy; /* ORDER_REPLICATE: asks for a new snapshot at once, under this ID */
 	struct template *image; /* only its images and bind mounts; never stored on disk */
-	LIST_OF(struct template) member_images; /* likewise, for the rest of the slot's group */
-	struct strs members;                    /* the IDs of the group's other services */
+	LIST_OF(struct template) member_images;  /* likewise, for the rest of the slot's group */
+	struct strs members;                     /* the IDs of the group's other services */
 	struct verification_order *verification; /* never stored on disk */
 	struct table_rest *rest;
 };

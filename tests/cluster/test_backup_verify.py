@@ -119,8 +119,9 @@ def test_the_container_has_the_settings_of_a_task_and_no_way_out(swarm, reposito
         [ -z "$(find /writable /sockets /many /deep /other -mindepth 1)" ]; [ ! -e /socket ]; touch /writable/new"""
     binds = {"writable": "writable", "single": "writable/file", "plain": "plain,readonly", "many": "many,readonly",
              "deep": "deep,readonly", "sockets": "sockets,readonly", "socket": "sockets/listener,readonly"}
-    db = Service(swarm, "closed", "--secret=key", "--config=settings", "--env=SLOT={{.Task.Slot}}", "--ulimit=nofile=777",
-                 "--container-label=shoal.userns=auto", "--publish=mode=host,published=8123,target=80",
+    db = Service(swarm, "closed", "--secret=key", "--config=settings", "--env=SLOT={{.Task.Slot}}",
+                 "--ulimit=nofile=777", "--publish=mode=host,published=8123,target=80",
+                 "--container-label=shoal.userns=auto",
                  "--container-label=shoal.ready.tcp=80", "--mount=source=other,target=/other,readonly",
                  *(f"--mount=type=bind,target=/{target},source={host}/{source}" for target, source in binds.items()),
                  f"--label={COMMAND}={checks}", script="exec httpd -f")
