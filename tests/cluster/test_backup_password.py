@@ -224,7 +224,8 @@ def test_the_search_for_an_earlier_key_has_a_limit(swarm, directory):
         saved["tags"] = ["shoal", "swarm-state", f"sequence={2 ** 50 + i}"]
         content = encrypt(repository.master, json.dumps(saved).encode())
         (last := repository.path / "snapshots" / hashlib.sha256(content).hexdigest()).write_bytes(content)
-    assert "the state needs the one" in rebuild(swarm, repository, directory / "new", "--snapshot", earlier["ID"]).stderr
+    refused = rebuild(swarm, repository, directory / "new", "--snapshot", earlier["ID"])
+    assert "the state needs the one" in refused.stderr
     last.unlink()
     assert rebuilds(swarm, repository, directory / "new", "--snapshot", earlier["ID"])
 
@@ -233,6 +234,7 @@ def test_the_search_for_an_earlier_key_has_a_limit(swarm, directory):
 def test_system_df_counts_the_local_snapshot(swarm, directory, db):
     size = 4 << 20
     Repository(directory).create().enable(swarm)
+    ok(swarm, "m1", "service", "update", "--detach", "--label-add", "shoal.backup=0 3 1 1 *", "db")
     (volume_path(swarm, "w1", "db_data") / "large").write_bytes(os.urandom(size))
     db.back_up("measured")
     usage = swarm.get("w1", "/system/df")
