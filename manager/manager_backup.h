@@ -9,6 +9,7 @@
 #include "manager/rules/image_backups.h"
 #include "manager/rules/maintenance.h"
 #include "manager/rules/repository_check.h"
+#include "manager/rules/repository_keys.h"
 #include "manager/rules/stack_life.h"
 #include "model/wire/backup_api.h"
 #include "model/wire/recovery.h"

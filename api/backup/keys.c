@@ -9,7 +9,6 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "manager/rules/repository_keys.h"
 #include "model/value/restic_password.h"
 
 /* ---- Commands ---- */

@@ -75,6 +75,16 @@ const char *restic_key_id_find(const struct strs *ids, const char *id)
 	return NULL;
 }
 
+char *restic_key_id_expand(const char *listing, const char *id)
+{
+	auto_free char *text = xstrdup(listing);
+
+	for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
+		if (restic_id_is_valid(line) && restic_key_id_same(line, id))
+			return xstrdup(line);
+	return NULL;
+}
+
 char *restic_key_digest(const char *json, size_t len)
 {
 	json_auto_t *key = json_loadb(json, len, 0, NULL);

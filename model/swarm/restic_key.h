@@ -31,6 +31,8 @@ void restic_keys_done(struct restic_keys *list);
 bool restic_key_id_same(const char *a, const char *b);
 /* Returns the member of `ids` that names the same key as `id`, or NULL. */
 const char *restic_key_id_find(const struct strs *ids, const char *id);
+/* Returns the key's full ID from the output of `restic list keys`, or NULL. The caller frees it. */
+char *restic_key_id_expand(const char *listing, const char *id);
 /*
  * Returns a hash of the fields on which the opening of a key depends, or NULL if `json` is not a
  * key. The caller frees it.

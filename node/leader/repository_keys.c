@@ -138,18 +138,17 @@ static void key_read(struct key_check *k, const struct buf *output)
 /* Replaces an abbreviated ID, which `restic cat key` does not accept, with the full one. */
 static void ids_listed(struct key_check *k, const struct buf *output)
 {
-	auto_free char *id = xstrdup(k->keys.user.v[k->unread - 1].key),
-		       *text = xstrdup(buf_text(output));
+	auto_free char *id = xstrdup(k->keys.user.v[k->unread - 1].key);
+	auto_free char *full = restic_key_id_expand(buf_text(output), id);
 
-	for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
-		if (restic_id_is_valid(line) && restic_key_id_same(line, id)) {
-			strmap_remove(&k->keys.user, id);
-			strmap_set(&k->keys.user, line, "");
-			k->unread = k->keys.user.n;
-			check_advance(k);
-			return;
-		}
-	check_end(k, "the keys have changed while they were read");
+	if (!full) {
+		check_end(k, "the keys have changed while they were read");
+		return;
+	}
+	strmap_remove(&k->keys.user, id);
+	strmap_set(&k->keys.user, full, "");
+	k->unread = k->keys.user.n;
+	check_advance(k);
 }
 
 static void check_advance(struct key_check *k)

@@ -65,6 +65,10 @@ def add_cheap_keys(repository, password):
             for text in (password, hmac.new(root, b"shoal repository password", "sha256").hexdigest())}
 
 
+def states(swarm):
+    return [snapshot["ID"] for snapshot in snapshots(swarm, "m1") if snapshot["Name"] == "(swarm state)"]
+
+
 def key_problems(swarm):
     return [p for p in swarm.get("m1", "/problems")["Problems"] if p["Code"] == "repository-key-changed"]
 
@@ -82,14 +86,14 @@ def client_running(swarm, *argv):
 
 def test_a_change_leaves_only_the_new_keys_and_those_of_other_people(swarm, directory):
     repository = Repository(directory).create().enable(swarm)
-    earlier, = snapshots(swarm, "m1")
+    earlier = states(swarm)[0]
     write_key(repository.path, repository.master, PASSWORD)  # a second key of the old password
     kept = add_cheap_keys(repository, NEW) | {write_key(repository.path, repository.master, "a colleague's")}
 
     assert "The password is changed" in ok(swarm, "m1", *change(repository.password, directory / "new"))
     assert repository.files("keys") == kept
     assert rebuilds(swarm, repository, directory / "new")
-    assert rebuilds(swarm, repository, directory / "new", "--snapshot", earlier["ID"])
+    assert rebuilds(swarm, repository, directory / "new", "--snapshot", earlier)
     shown = ok(swarm, "m1", "audit", "--format=json") + swarm.log("m1")
     assert "BackupPassword" in shown and NEW not in shown and base64.b64encode(NEW.encode()).decode()[:12] not in shown
 
@@ -181,7 +185,7 @@ def test_a_change_with_restic_is_critical_until_backups_are_enabled_again(swarm,
     status = shoal(swarm, "m1", "status")
     assert status.returncode == 1 and "shoal backup enable" in " ".join(status.stdout.split())
     assert "restic key add" in rebuild(swarm, repository, new).stderr
-    stranded = [snapshot["ID"] for snapshot in snapshots(swarm, "m1") if "state" in snapshot["Name"]][-1]
+    stranded = states(swarm)[-1]
 
     ok(swarm, "m1", "backup", "enable", "--repository", repository.path, "--password-file", new)
     assert len(repository.files("keys")) == 2 and not old_keys & repository.files("keys")
@@ -216,18 +220,18 @@ def test_a_spoilt_key_file_is_critical_and_can_be_replaced(swarm, directory, db,
 @pytest.mark.slow
 def test_the_search_for_an_earlier_key_has_a_limit(swarm, directory):
     repository = Repository(directory).create().enable(swarm)
-    earlier, = snapshots(swarm, "m1")
+    earlier = states(swarm)[0]
     add_cheap_keys(repository, NEW)
     ok(swarm, "m1", *change(repository.password, directory / "new"))
-    saved = json.loads(repository.restic("cat", "snapshot", earlier["ID"], password=directory / "new"))
+    saved = json.loads(repository.restic("cat", "snapshot", earlier, password=directory / "new"))
     for i in range(LIMIT_STATE_KEY_SEARCH):  # newer states that the new password does not open
         saved["tags"] = ["shoal", "swarm-state", f"sequence={2 ** 50 + i}"]
         content = encrypt(repository.master, json.dumps(saved).encode())
         (last := repository.path / "snapshots" / hashlib.sha256(content).hexdigest()).write_bytes(content)
-    refused = rebuild(swarm, repository, directory / "new", "--snapshot", earlier["ID"])
+    refused = rebuild(swarm, repository, directory / "new", "--snapshot", earlier)
     assert "the state needs the one" in refused.stderr
     last.unlink()
-    assert rebuilds(swarm, repository, directory / "new", "--snapshot", earlier["ID"])
+    assert rebuilds(swarm, repository, directory / "new", "--snapshot", earlier)
 
 
 @pytest.mark.slow

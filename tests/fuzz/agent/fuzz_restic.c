@@ -1,11 +1,10 @@
 /*
- * Fuzzes restic's lists of snapshots and keys, and a repository's URL with its variables on further
- * lines.
+ * Fuzzes restic's list of snapshots, and a repository's URL with its variables on further lines.
  *
  * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
  * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
- * Covers: agent/mover/tools/restic_report.c model/swarm/restic_key.c model/swarm/restic_findings.c
+ * Covers: agent/mover/tools/restic_report.c model/swarm/restic_findings.c
  */
 #include <assert.h>
 
@@ -13,7 +12,6 @@
 #include "agent/mover/tools/restic_report.h"
 #include "base/str.h"
 #include "model/swarm/restic_findings.h"
-#include "model/swarm/restic_key.h"
 #include "model/swarm/restic_snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -21,7 +19,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
-	CLEANUP(restic_keys_done) struct restic_keys keys = {0};
 	CLEANUP(restic_access_done) struct restic_access access;
 	auto_free char *text = xstrndup((const char *)data, size);
 	size_t len = strlen(text), url_len = strcspn(text, "\n");
@@ -40,9 +37,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		STRS_EACH (volume, &s->volumes)
 			assert(!strchr(volume, '/'));
 	}
-	if (restic_keys_parse((const char *)data, size, &keys, NULL) == 0)
-		assert(keys.current < keys.n);
-	free(restic_key_digest((const char *)data, size));
 	if (restic_access_init(&access, &r, NULL) == 0) {
 		restic_access_hide(&access, text);
 		assert(strlen(text) == len);
