@@ -3403,7 +3403,7 @@ components:
         Older: {type: boolean, description: "The snapshot is not the slot's latest, so the run changes neither `LastSuccess` nor `Failure`."}
         StartedAt: {type: string, format: date-time}
         EndedAt: {type: string, format: date-time}
-        Progress: {$ref: "#/components/schemas/SlotProgress"}
+        Progress: {$ref: "#/components/schemas/VolumeProgress"}
         Activity: {type: string, description: What the run is doing or waiting for.}
         Error: {type: string, description: Why the run has failed or was interrupted.}
         Report: {$ref: "#/components/schemas/VerificationReport"}
