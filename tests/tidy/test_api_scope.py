@@ -19,7 +19,7 @@ BYPASSES = [
     ("store_resolve", "api_resolve()", {"api/audit/audit.c"}),
     ("manager_control", "api_control() or api_control_send()",
      {"api/cluster/swarm_common.c", "api/access/api_ca.c", "api/access/last_use.c", "api/access/oidc.c",
-      "api/audit/replicate.c"}),
+      "api/audit/replicate.c", "api/backup/check.c"}),
     ("engine_networks", "networks_walk()", {"api/host/networks_view.c"}),
     ("history_at", "struct watcher", {"api/events/watch_lines.c"}),
 ]
