@@ -120,6 +120,10 @@ def s3(swarm, directory):
 
 # ---- The site ----
 
+def codes(problems):
+    return [problem["Code"] for problem in problems]
+
+
 class Site:
     """A swarm with one database, whose image came from no registry."""
 
@@ -217,13 +221,13 @@ class Site:
         pack = next(pack["id"] for pack in json.loads(text)["packs"] if f"{pack['blobs'][0]['type']} pack" == kind)
         return f"data/{pack[:2]}/{pack}"
 
-    def problems_after_a_check(self):
-        """The first check to end may have begun too early, so a second one follows unless it has found a problem."""
+    def problems_after_a_check(self, code):
+        """The first check to end may have begun too early, so a second one follows unless this problem is open."""
         for _ in range(2):
             before = self.status()["Check"].get("EndedAt")
             self.wait("a scheduled check", lambda: self.status()["Check"].get("EndedAt") != before)
             self.wait("the upload of a lost image", lambda: not self.status()["SwarmStatePending"])
-            if problems := self.problems():
+            if code in codes(problems := self.problems()):
                 break
         return problems
 
@@ -276,7 +280,7 @@ def delete(site, kind):
 
 
 def refuse(site, method, kind):
-    """Refuses a request of all nodes. A backup follows the refusal of a write, and counts if it reports success."""
+    """Refuses a request of all nodes. If no check sends it, a backup follows, which counts if it reports success."""
     def intercept(address, command, path):
         listing = "LIST" if path.endswith("/") else command
         if listing == method and path.startswith(f"/{kind}"):
@@ -286,7 +290,7 @@ def refuse(site, method, kind):
 
     repository, refused = site.files.repository, []
     repository.intercept = intercept
-    if method in ("POST", "DELETE"):
+    if method in ("POST", "DELETE") or kind == "locks":
         number = site.order()
         if shoal(site.swarm, "m1", "backup", "run", site.name).returncode == 0:
             site.saved = number
@@ -362,7 +366,7 @@ def lose_the_image_in_its_registry(site):
 # ---- The table ----
 
 RECOVERS, UNVERIFIED = "recovers", "verification-failed"
-DAMAGED, UNREAD, MISSING = "repository-damaged", "repository-failing", "backup-missing"
+DAMAGED, FAILING, MISSING = "repository-damaged", "repository-failing", "backup-missing"
 KEY, UNSAVED = "repository-key-changed", "backup-failed"
 
 # The database, the storage and the restic of each site. The first has every row, and the others those that name them.
@@ -371,7 +375,7 @@ SITES = {"rest": ("mariadb", rest, "release"), "rest-0.14": ("postgres", rest, "
 TABLE = [
     (nothing, (), RECOVERS, "rest-0.14 sftp-0.14 s3"),
     (damage, ("config",), DAMAGED, ""),
-    (delete, ("config",), UNREAD, "sftp-0.14"),
+    (delete, ("config",), FAILING, "sftp-0.14"),
     (damage, ("user key",), KEY, "rest-0.14"),
     (delete, ("user key",), KEY, "s3"),
     (damage, ("node key",), KEY, ""),
@@ -388,23 +392,23 @@ TABLE = [
     (delete, ("tree pack",), DAMAGED, "s3"),
     (damage, ("data pack",), DAMAGED, "sftp-0.14 s3"),
     (delete, ("data pack",), DAMAGED, ""),
-    (refuse, ("HEAD", "config"), UNREAD, ""),
-    (refuse, ("GET", "config"), UNREAD, ""),
-    (refuse, ("GET", "keys"), UNREAD, ""),
-    (refuse, ("GET", "index"), UNREAD, ""),
-    (refuse, ("GET", "snapshots"), UNREAD, "rest-0.14"),
-    (refuse, ("GET", "data"), UNREAD, ""),
-    (refuse, ("LIST", "keys"), UNREAD, ""),
-    (refuse, ("LIST", "index"), UNREAD, ""),
-    (refuse, ("LIST", "snapshots"), UNREAD, ""),
-    (refuse, ("LIST", "data"), UNREAD, ""),
-    (refuse, ("LIST", "locks"), RECOVERS, ""),
+    (refuse, ("HEAD", "config"), FAILING, ""),
+    (refuse, ("GET", "config"), FAILING, ""),
+    (refuse, ("GET", "keys"), FAILING, ""),
+    (refuse, ("GET", "index"), FAILING, ""),
+    (refuse, ("GET", "snapshots"), FAILING, "rest-0.14"),
+    (refuse, ("GET", "data"), FAILING, ""),
+    (refuse, ("LIST", "keys"), FAILING, ""),
+    (refuse, ("LIST", "index"), FAILING, ""),
+    (refuse, ("LIST", "snapshots"), FAILING, ""),
+    (refuse, ("LIST", "data"), FAILING, ""),
+    (refuse, ("LIST", "locks"), UNSAVED, ""),
     (refuse, ("POST", "locks"), UNSAVED, ""),
     (refuse, ("POST", "data"), UNSAVED, ""),
     (refuse, ("POST", "index"), UNSAVED, ""),
     (refuse, ("POST", "snapshots"), UNSAVED, ""),
-    (refuse, ("DELETE", "snapshots"), UNREAD, ""),
-    (refuse, ("DELETE", "locks"), RECOVERS, ""),
+    (refuse, ("DELETE", "snapshots"), FAILING, ""),
+    (refuse, ("DELETE", "locks"), FAILING, ""),
     (change_the_password, (), KEY, "sftp-0.14"),
     (lose_the_image_on_the_node, (), RECOVERS, ""),
     (add_a_volume, (), UNVERIFIED, ""),
@@ -442,7 +446,7 @@ def test_a_recovery_gives_the_newest_data_or_a_problem_is_open(sites, name, spoi
     try:
         site.make_healthy()
         with contextlib.contextmanager(spoil)(site, *arguments):
-            problems = site.problems_after_a_check()
+            problems = site.problems_after_a_check(outcome)
             if not problems and outcome == UNVERIFIED:
                 problems = site.problems_after_a_verification()
             if not problems:
@@ -451,4 +455,4 @@ def test_a_recovery_gives_the_newest_data_or_a_problem_is_open(sites, name, spoi
     except BaseException:
         sites.discard()  # so that the next row does not inherit the fault
         raise
-    assert outcome in ([problem["Code"] for problem in problems] or [RECOVERS]), problems
+    assert outcome in (codes(problems) or [RECOVERS]), json.dumps(problems)
