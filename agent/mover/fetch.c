@@ -87,6 +87,11 @@ static int volume_adopt(const struct fetch *f, const struct strmap_entry *volume
 		return err_code(e, without_links, "cannot open its directory _data");
 	if (volume_read_plain(from, saved, v, e) < 0)
 		return e->code;
+	if (pair && pair->owner && !str_same(strmap_get(&v->labels, LABEL_STACK), pair->owner))
+		return err_set(e, -EPERM,
+			       "its source %s lacks the label " LABEL_STACK "=%s, so a token needs "
+			       "a grant for that volume",
+			       saved, pair->owner);
 	if (pair)
 		volume_convert(f, pair, v);
 	if (volume_options_check(&v->options, e) < 0 || dir_make(to, 0700, e) < 0)

@@ -14,6 +14,7 @@
 #include "manager/rules/stack_life.h"
 #include "manager/rules/volume_pairs.h"
 #include "manager/store/store_time.h"
+#include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/swarm/slot_view.h"
 #include "model/value/volume_kept.h"
@@ -216,6 +217,17 @@ static int source_spare(const struct slot_request *x, const struct slot_operatio
 	return 0;
 }
 
+/*
+ * Has the node check that a token gets only volumes that it could mount. An admin's service in the
+ * source's stack may have saved any others.
+ */
+static void source_volumes_claim(const struct access_token *t, struct restore_source *source)
+{
+	LIST_EACH (pair, &source->pairs)
+		if (access_is_scoped(t) && !grants_cover(&t->spec, GRANT_VOLUME, pair->from))
+			str_set(&pair->owner, source->stack);
+}
+
 /* Makes the operation one that restores another slot's snapshot on `node`, if that is known. */
 static int foreign_build(struct slot_request *x, struct slot_operation *op, const char *node,
 			 struct err *e)
@@ -232,6 +244,7 @@ static int foreign_build(struct slot_request *x, struct slot_operation *op, cons
 	    source_spare(x, op, e) < 0 ||
 	    (node && target_check(x, store_node(x->c->view, node), e) < 0))
 		return e->code;
+	source_volumes_claim(x->c->token, op->foreign);
 	LIST_EACH (pair, &op->foreign->pairs)
 		(void)buf_addf(&names, "%s%s as %s", names.len ? ", " : "", pair->from, pair->name);
 	WARN(x, "%s.%" PRIu64 " gets %s data of %s.%" PRIu64 ": %s.", x->svc->spec.name, x->d->slot,

@@ -7,10 +7,9 @@
 
 #define T struct volume_pair
 static const struct field volume_pair_fields[] = {
-	FIELD_STR(T, 1, name, NULL, 0),
-	FIELD_STR(T, 2, from, NULL, 0),
-	FIELD_STRMAP(T, 3, labels, NULL, 0),
-	FIELD_STRMAP(T, 4, options, NULL, 0),
+	FIELD_STR(T, 1, name, NULL, 0),      FIELD_STR(T, 2, from, NULL, 0),
+	FIELD_STRMAP(T, 3, labels, NULL, 0), FIELD_STRMAP(T, 4, options, NULL, 0),
+	FIELD_STR(T, 5, owner, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(volume_pair, volume_pair_fields, TABLE_REST(volume_pair));

@@ -10,6 +10,7 @@ struct volume_pair {
 	char *name;
 	char *from;                    /* its name in the snapshot */
 	struct strmap labels, options; /* those with which the target's task would create it */
+	char *owner; /* the stack that `from` must have belonged to, or NULL; as in struct mount */
 	struct table_rest *rest;
 };
 extern const struct table volume_pair_table;

@@ -127,3 +127,29 @@ def test_snapshots_stay_with_the_team_that_had_the_stack(swarm):
     wait_for("the restore", lambda: swarm.get("m1", "/slots?service=app_db")[0]["Operation"]["Phase"] == "succeeded",
              LONG_S)
     assert run(swarm, "app", "cat /data/f") == ["app-data"]
+
+
+@pytest.mark.slow
+def test_a_token_gets_no_volume_that_it_could_not_mount(swarm):
+    def restore(name, *grants):
+        client = Client(swarm, token(swarm, name, "deploy", Stacks=["shop"], Grants=list(grants)))
+        client.ask("m1", "PUT", "/stacks/shop?resolve-image=never", {"Files": {"compose.yaml": text}})
+        run(swarm, "shop", "true")
+        assert client.ask("m1", "POST", "/services/shop_db/restore?slot=1&from=shop_export").status == 200
+        wait_for("the restore's end", lambda: operation()["Phase"] in ("succeeded", "failed"), LONG_S)
+        return operation().get("Error")
+
+    def operation():
+        return swarm.get("m1", "/slots?service=shop_db&consistent=1")[0]["Operation"]
+
+    text = STACK.format(image=IMAGE, stack="shop", userns="auto", constraint="node.role==manager")
+    text = text.replace(', "wal:/wal"', "")
+    ok(swarm, "m1", "volume", "create", "payroll")
+    (volume_path(swarm, "m1", "payroll") / "f").write_text("salaries")
+    ok(swarm, "m1", "service", "create", "--quiet", "--no-resolve-image", "--name=shop_export",
+       f"--label={STACK_LABEL}=shop", "--label=shoal.placement.sticky=true", "--mount=source=payroll,target=/m", IMAGE)
+    ok(swarm, "m1", "backup", "run", "shop_export")
+    assert "payroll lacks the label" in restore("plain")
+    assert run(swarm, "shop", "ls /data") == []
+    assert restore("granted", "volume=payroll") is None
+    assert run(swarm, "shop", "cat /data/f") == ["salaries"]

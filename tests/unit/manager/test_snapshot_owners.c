@@ -393,6 +393,7 @@ static void the_leader_requires_both_stacks_and_their_present_lives(void **state
 	assert_ok(restore("both", NULL, true, prod), &last);
 	op = store_slot_data(store, service_of("test_db")->o.id, 1)->operation;
 	assert_string_equal(strmap_get(&op->foreign->pairs.v->labels, LABEL_STACK), "test");
+	assert_string_equal(op->foreign->pairs.v->owner, "prod");
 	forget_plan_init(&plan, store, &(struct strs){0}, NOW);
 	assert_true(strs_has(&plan.spared, SNAPSHOT));
 }
