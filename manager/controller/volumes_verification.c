@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/quota/gate.h"
+#include "manager/rules/maintenance.h"
 #include "manager/rules/verification_order.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -112,6 +113,9 @@ static void verification_schedule(struct slot_step *x, struct slot_verification 
 	    !slot_has_wanted_task(x))
 		return;
 	if (scheduled && b->running && b->started - BACKUP_WAIT_NS <= due)
+		return;
+	if (!slot_step_reached(
+		    x, maintenance_verification_resumes(x->store, x->svc, v, x->step->now_ns)))
 		return;
 	if (scheduled)
 		v->since = x->step->now_ns;

@@ -138,16 +138,32 @@ int64_t maintenance_forget_due(const struct store *s, int64_t now_ns, struct str
 
 /*
  * A wait as long as the run itself lets every shorter run end, and those that have outlasted their
- * interval then wait too.
+ * interval then wait too. `next_ns` is the schedule's first time after the run's start.
  */
-int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
-				   const struct slot_backup *b, int64_t now_ns)
+static int64_t schedule_resumes(const struct store *s, int64_t started_ns, int64_t ended_ns,
+				int64_t next_ns, int64_t now_ns)
 {
 	CLEANUP(strs_done) struct strs snapshots = {0};
 
-	if (!b->run || b->ended > now_ns || b->ended <= store_repository(s)->prune.ended ||
-	    backup_next_ns(&svc->spec.labels, b->started) > b->ended ||
-	    forget_time(s, now_ns, &snapshots) > b->ended)
+	if (ended_ns > now_ns || ended_ns <= store_repository(s)->prune.ended ||
+	    next_ns > ended_ns || forget_time(s, now_ns, &snapshots) > ended_ns)
 		return 0;
-	return b->ended + MAX_OF(b->ended - b->started, RETRY_NS);
+	return ended_ns + MAX_OF(ended_ns - started_ns, RETRY_NS);
+}
+
+int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
+				   const struct slot_backup *b, int64_t now_ns)
+{
+	return b->run ? schedule_resumes(s, b->started, b->ended,
+					 backup_next_ns(&svc->spec.labels, b->started), now_ns)
+		      : 0;
+}
+
+int64_t maintenance_verification_resumes(const struct store *s, const struct service *svc,
+					 const struct slot_verification *v, int64_t now_ns)
+{
+	if (!v->run || !store_repository_is_writable(s))
+		return 0;
+	return schedule_resumes(s, v->started, v->ended,
+				verification_next_ns(&svc->spec.labels, v->started), now_ns);
 }

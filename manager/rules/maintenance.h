@@ -25,7 +25,8 @@ bool maintenance_keys_are_due(const struct swarm_repository *r);
  * the IDs of the snapshots that slots with a retention have saved since the last time.
  */
 int64_t maintenance_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots);
-/* Returns whether a slot's backup or restore holds a lock that retention would meet. */
+/* Returns whether a slot's backup, restore or verification holds a lock that retention would meet.
+ */
 bool maintenance_repository_is_busy(const struct store *s);
 /*
  * Returns the time before which the slot starts no scheduled backup, or 0. After a run that has
@@ -33,6 +34,9 @@ bool maintenance_repository_is_busy(const struct store *s);
  */
 int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
 				   const struct slot_backup *b, int64_t now_ns);
+/* Likewise for the slot's scheduled verifications, which also keep retention waiting. */
+int64_t maintenance_verification_resumes(const struct store *s, const struct service *svc,
+					 const struct slot_verification *v, int64_t now_ns);
 /* Adds the arguments of `restic backup` that say which swarm this one was rebuilt from, if any. */
 void maintenance_origin_tags_add(const struct store *s, struct strs *args);
 /* Returns whether retention and pruning are suspended. */

@@ -177,6 +177,33 @@ static void retention_spares_the_snapshot_and_waits(void **state)
 	assert_true(maintenance_repository_is_busy(c->store));
 }
 
+static void a_run_that_outlasts_its_interval_lets_retention_run(void **state)
+{
+	const struct swarm_repository *r;
+	int64_t ended;
+
+	backed_up_swarm_start(HOURLY);
+	stalled = ORDER_VERIFY;
+	time_pass(3 * HOUR);
+	assert_true(maintenance_repository_is_busy(c->store));
+	stalled = 0;
+	work();
+	ended = data()->verification->ended;
+	assert_true(data()->verification->started < ended - HOUR);
+	assert_false(maintenance_repository_is_busy(c->store));
+	time_pass(MINUTE);
+	assert_int_equal(data()->verification->ended, ended);
+	r = store_repository(c->store);
+	assert_ok(ask((struct control_request){
+			  .op = CONTROL_REPOSITORY_RESULT,
+			  .version = r->o.version.index,
+			  .repository = &(struct swarm_repository){.prune = {.succeeded = c->now,
+									     .ended = c->now}}}),
+		  &last);
+	work();
+	assert_true(data()->verification->started > ended);
+}
+
 static void an_order_that_exceeds_its_limit_is_not_given(void **state)
 {
 	struct service *s;
@@ -219,6 +246,7 @@ int main(void)
 		SWARM_TEST(a_node_has_one_verification_at_a_time),
 		SWARM_TEST(the_container_counts_as_a_task_of_the_quota),
 		SWARM_TEST(retention_spares_the_snapshot_and_waits),
+		SWARM_TEST(a_run_that_outlasts_its_interval_lets_retention_run),
 		SWARM_TEST(an_order_that_exceeds_its_limit_is_not_given),
 		SWARM_TEST(a_report_is_cut_to_its_limit),
 	};
