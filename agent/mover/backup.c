@@ -17,6 +17,7 @@
 #include "agent/mover/files/copy.h"
 #include "agent/mover/snapshot.h"
 #include "agent/mover/tools/restic_cache.h"
+#include "agent/mover/tools/restic_report.h"
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/file.h"
@@ -42,7 +43,9 @@ struct backup {
 	char *parent;        /* NULL: restic reads every file */
 	bool parent_failed;  /* restic has complained about it */
 	bool parent_damaged; /* the repository has lost some of the parent's data */
-	char *saved;         /* the new snapshot's ID, which is abbreviated at first */
+	bool parent_suspect; /* restic has failed on a file without a reason, which may be that */
+	bool stopped;
+	char *saved; /* the new snapshot's ID, which is abbreviated at first */
 };
 
 static void backup_end(struct backup *b)
@@ -88,17 +91,38 @@ static void backup_on_recorded(struct job *j)
 	backup_end(b);
 }
 
+static void backup_save(struct backup *b);
+
+static void backup_repeat_without_parent(struct backup *b)
+{
+	b->w.err = ERR_INIT;
+	str_set(&b->parent, NULL);
+	str_set(&b->saved, NULL);
+	backup_save(b);
+}
+
+/* Continues after a failure that has left no snapshot. */
+static void backup_on_failed(struct backup *b)
+{
+	if (b->w.err.code == -ENODATA && b->parent && b->parent_suspect && !b->stopped)
+		backup_repeat_without_parent(b);
+	else
+		backup_end(b);
+}
+
 static void backup_on_forgotten(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct backup *b = arg;
 
-	if (status < 0)
-		(void)err_wrap(&b->w.err, "remove the incomplete snapshot %s with `restic forget`",
-			       b->saved);
+	b->w.restic = NULL;
+	if (status == 0) {
+		backup_on_failed(b);
+		return;
+	}
+	(void)err_wrap(&b->w.err, "remove the incomplete snapshot %s with `restic forget`",
+		       b->saved);
 	backup_end(b);
 }
-
-static void backup_save(struct backup *b);
 
 static void backup_on_saved(void *arg, int status, struct buf *output, const struct err *e)
 {
@@ -108,9 +132,8 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 	b->w.restic = NULL;
 	if (!b->w.err.code && b->parent &&
 	    (b->parent_damaged || (status == -EIO && b->parent_failed))) {
-		str_set(&b->parent, NULL); /* it is damaged, or was forgotten since the listing */
-		str_set(&b->saved, NULL);
-		backup_save(b);
+		/* It is damaged, or was forgotten since the listing. */
+		backup_repeat_without_parent(b);
 	} else if (complete && b->saved) {
 		b->w.err = ERR_INIT; /* it was too late to stop it */
 		b->w.job = (struct job){.run = backup_record, .done = backup_on_recorded};
@@ -126,7 +149,7 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 					       .timeout_ms = LIMIT_BACKUP_FORGET_MS,
 					       .done = backup_on_forgotten});
 		else
-			backup_end(b);
+			backup_on_failed(b);
 	}
 }
 
@@ -171,6 +194,7 @@ static void backup_on_error_line(void *arg, const char *line)
 		return;
 	(void)err_set(&e, -ENODATA, "restic cannot read %.200s in the snapshot; check the disk",
 		      item);
+	b->parent_suspect |= restic_line_lacks_reason(line);
 	b->w.err = b->w.err.code == -ENODATA ? b->w.err : e;
 	restic_cache_distrust(); /* it also reports a damaged tree of the parent in this way */
 	engine_restic_cancel(b->w.restic);
@@ -342,6 +366,7 @@ static void backup_stop(struct activity *x)
 {
 	struct backup *b = x->state;
 
+	b->stopped = true;
 	/* The removal of an incomplete snapshot is left to finish. */
 	if (b->w.err.code != -ENODATA)
 		(void)repository_work_fails(&b->w, -ECANCELED, NULL);

@@ -129,7 +129,10 @@ def test_damage_is_critical_until_the_manuals_repair_has_passed_a_check(origin, 
     old = b"restic 0.14" in run_restic(origin, repository, "version").stdout
     assert run_restic(origin, repository, *(["rebuild-index"] if old else ["repair", "index"])).returncode == 0
     db.write("repaired")
+    copy, = (swarm.dir / "m2/data/volumes/.mover").glob("backup-*/snapshot/*/_data/table")
+    copied = copy.stat().st_ctime_ns
     assert "saved snapshot" in shoal(swarm, "m1", "backup", "run", "db").stdout
+    assert copy.stat().st_ctime_ns == copied, "restic has not taken the file from the parent"
     for snapshot in json.loads(run_restic(origin, repository, "snapshots", "--json").stdout):
         if run_restic(origin, repository, "dump", "--no-lock", snapshot["id"], "/").returncode:
             run_restic(origin, repository, "forget", snapshot["id"])

@@ -32,6 +32,14 @@ char *restic_line_text(const char *line)
 	return xstrdup(message ? message : str_or_empty(why));
 }
 
+/* restic 0.14 prints the public members of Go's error, of which most errors have none. */
+bool restic_line_lacks_reason(const char *line)
+{
+	json_auto_t *json = json_loads(line, 0, NULL);
+
+	return json_object_get(json, "item") && !json_object_size(json_object_get(json, "error"));
+}
+
 static bool reports_absence(const char *line)
 {
 	return !strstr(line, "Access Key") &&

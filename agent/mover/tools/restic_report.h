@@ -39,7 +39,9 @@ struct restic_report {
  * line, and may have several lines. The caller frees it.
  */
 char *restic_line_text(const char *line);
-/* Records one line of that text. Shortens it to what a user needs, which may be nothing. */
+/* Returns whether a line of stderr names an item that a backup has failed on, but no reason. */
+bool restic_line_lacks_reason(const char *line);
+/* Records one line of a text. Shortens it to what a user needs, which may be nothing. */
 void restic_report_add(struct restic_report *r, char *line);
 /* Returns the command's status (engine_restic.h). `exit_status` is that of agent/tool/tool.h. */
 int restic_report_status(const struct restic_report *r, int exit_status);

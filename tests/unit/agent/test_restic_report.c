@@ -148,6 +148,16 @@ static void test_the_location_leaves_room_for_the_reason(void **state)
 	assert_string_equal(shown, "Fatal: unable to start the sftp session");
 }
 
+static void test_an_error_about_a_file_may_lack_its_reason(void **state)
+{
+	assert_true(restic_line_lacks_reason("{\"message_type\":\"error\",\"error\":{},"
+					     "\"during\":\"archival\",\"item\":\"/volumes/a\"}"));
+	assert_false(restic_line_lacks_reason("{\"message_type\":\"error\",\"error\":{\"message\":"
+					      "\"input/output error\"},\"item\":\"/volumes/a\"}"));
+	assert_false(restic_line_lacks_reason("{\"message_type\":\"exit_error\",\"code\":3}"));
+	assert_false(restic_line_lacks_reason("/volumes/a does not exist, skipping"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -158,6 +168,7 @@ int main(void)
 		TEST(test_exit_statuses_and_older_messages_give_the_same_codes),
 		TEST(test_json_errors_are_read_and_shown_as_text),
 		TEST(test_the_location_leaves_room_for_the_reason),
+		TEST(test_an_error_about_a_file_may_lack_its_reason),
 	};
 
 	return RUN_TESTS(tests);
