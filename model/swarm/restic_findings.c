@@ -47,6 +47,11 @@ void restic_findings_add(struct restic_findings *f, const char *line)
 
 	if (strstr(line, "<lock/") || str_has_prefix(line, "List(lock"))
 		return;
+	/* restic 0.18 reads a bad pack twice. This line quotes the errors of the first download. */
+	if (str_has_prefix(line, "check successful on second attempt")) {
+		f->unread = true;
+		return;
+	}
 	f->unlisted |= str_has_prefix(line, "List(");
 	f->unread |= f->unlisted || str_has_prefix(line, "Load(") ||
 		     strstr(line, "failed to download") || strstr(line, "context canceled");

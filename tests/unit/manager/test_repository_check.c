@@ -266,6 +266,17 @@ static void failed_requests_locks_and_signals_are_no_damage(void **state)
 	assert_null(DAMAGE("signal interrupt received, cleaning up", VERDICT));
 }
 
+#define BAD_PACK "pack 0123456789abcdef contains 1 errors: [unexpected pack id fedcba9876543210]"
+
+static void a_pack_that_passes_on_the_second_attempt_is_no_damage(void **state)
+{
+	const char *passed = "check successful on second attempt, original error " BAD_PACK;
+
+	start();
+	assert_null(DAMAGE(passed, VERDICT));
+	assert_string_equal(DAMAGE(passed, BAD_PACK, VERDICT), "a file is corrupt (01234567)");
+}
+
 #define CASE(name) cmocka_unit_test_teardown(name, swarm_end)
 
 int main(void)
@@ -279,6 +290,7 @@ int main(void)
 		CASE(another_repository_is_backed_up_at_once),
 		CASE(an_added_or_recreated_volume_is_backed_up_once_it_exists),
 		CASE(failed_requests_locks_and_signals_are_no_damage),
+		CASE(a_pack_that_passes_on_the_second_attempt_is_no_damage),
 	};
 
 	return RUN_TESTS(tests);
