@@ -9,6 +9,8 @@
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 
+#define RESTIC_KEYS_TRIED 20u /* for a password, unless restic is given the key's ID */
+
 /* ---- The keys of the swarm's state ---- */
 
 bool repository_has_state_key(const struct swarm_repository *r, const struct bytes *key)
@@ -93,6 +95,11 @@ void repository_keys_review(struct repository_keys *keys, const struct restic_ke
 			strs_add(&superseded, id);
 	strs_done(&keys->superseded);
 	keys->superseded = superseded;
+	/* A rebuild knows no key's ID. A fault would prevent the removal of superseded keys. */
+	if (!keys->fault && list->n > RESTIC_KEYS_TRIED + superseded.n)
+		keys->fault = xasprintf("there are %zu keys, of which restic tries only %u; remove "
+					"the unused ones with `restic key remove`",
+					list->n, RESTIC_KEYS_TRIED);
 }
 
 bool repository_keys_are_removable(const struct swarm_repository *r)

@@ -185,6 +185,33 @@ static void a_missing_key_is_a_fault_and_a_key_in_use_is_never_superseded(void *
 	table_done(&repository_keys_table, &keys);
 }
 
+/* Reviews a listing with the nodes' key and the keys 00000001 to `n`. */
+static void review_numbered(struct repository_keys *keys, unsigned n)
+{
+	auto_buf json = BUF_INIT(SIZE_MAX);
+
+	(void)buf_adds(&json, "[");
+	for (unsigned i = 1; i <= n; i++)
+		(void)buf_addf(&json, KEY("%08u", "ann", 1, false) ",", i);
+	(void)buf_adds(&json, NODES "]");
+	review(keys, buf_text(&json));
+}
+
+static void more_keys_than_restic_tries_are_a_fault_unless_they_are_superseded(void **state)
+{
+	struct repository_keys keys = {0};
+
+	strmap_set(&keys.user, "00000001", "");
+	review_numbered(&keys, 19);
+	assert_null(keys.fault);
+	review_numbered(&keys, 20);
+	assert_non_null(keys.fault);
+	strs_add(&keys.superseded, "00000002");
+	review_numbered(&keys, 20);
+	assert_null(keys.fault);
+	table_done(&repository_keys_table, &keys);
+}
+
 static void without_a_record_the_keys_that_precede_the_nodes_key_are_watched(void **state)
 {
 	struct repository_keys keys = {0};
@@ -224,6 +251,8 @@ int main(void)
 		CASE(an_older_manager_prevents_a_change_and_gets_no_records),
 		CASE(keys_are_removed_only_once_the_new_password_can_rebuild),
 		cmocka_unit_test(a_missing_key_is_a_fault_and_a_key_in_use_is_never_superseded),
+		cmocka_unit_test(
+			more_keys_than_restic_tries_are_a_fault_unless_they_are_superseded),
 		cmocka_unit_test(without_a_record_the_keys_that_precede_the_nodes_key_are_watched),
 		cmocka_unit_test(a_listing_needs_valid_ids_and_one_current_key),
 	};
