@@ -32,9 +32,10 @@ bool repository_check_is_overdue(const struct repository_check *c, int64_t now_n
 struct check_subset repository_check_subset(const struct repository_check *c, size_t packs)
 {
 	uint32_t wanted = c->suspect ? c->suspect : ~c->read;
+	bool all = c->adopted && !c->error; /* hourly retries must not each download everything */
 	unsigned t = 1, part = 0;
 
-	while (!c->adopted && t < LIMIT_CHECK_PARTS && packs > (size_t)t * LIMIT_CHECK_PACKS)
+	while (!all && t < LIMIT_CHECK_PARTS && packs > (size_t)t * LIMIT_CHECK_PACKS)
 		t *= 2;
 	while (wanted && !(wanted >> part & 1))
 		part++;

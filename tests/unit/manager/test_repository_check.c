@@ -123,6 +123,15 @@ static void checks_read_all_data_in_turn_while_the_repository_grows(void **state
 	assert_int_equal(scheduled(LARGE, NULL), 1);
 }
 
+static void the_retry_of_a_first_check_reads_only_a_part(void **state)
+{
+	start();
+	RECORD(.read = CHECK_ALL_PARTS, .error = TEXT("a request has failed"));
+	assert_int_equal(repository_check_subset(&repository()->check, LARGE).t, LIMIT_CHECK_PARTS);
+	(void)scheduled(LARGE, NULL);
+	assert_int_equal(repository_check_subset(&repository()->check, LARGE).t, 1);
+}
+
 static void damage_stays_until_the_data_that_was_read_has_passed(void **state)
 {
 	start();
@@ -283,6 +292,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(checks_read_all_data_in_turn_while_the_repository_grows),
+		CASE(the_retry_of_a_first_check_reads_only_a_part),
 		CASE(damage_stays_until_the_data_that_was_read_has_passed),
 		CASE(a_check_is_due_daily_and_then_overdue),
 		CASE(only_a_snapshot_that_is_still_the_latest_is_missing),
