@@ -341,9 +341,7 @@ def lose_the_image_on_the_node(site):
     ok(site.swarm, "m1", "service", "scale", "--detach", f"{site.name}=0")
     site.wait("an unused image", lambda: shoal(site.swarm, "m1", "container", "prune", "--force") and
               shoal(site.swarm, "m1", "rmi", site.image).returncode == 0)
-    site.restore = site.rebuild
     yield
-    del site.restore
     ok(site.swarm, "m1", "load", "--input", site.archive)
     ok(site.swarm, "m1", "service", "scale", f"{site.name}=1")
 
@@ -451,6 +449,7 @@ def test_a_recovery_gives_the_newest_data_or_a_problem_is_open(sites, name, spoi
                 problems = site.problems_after_a_verification()
             if not problems:
                 assert site.rebuild() == site.saved, "there is no problem, but a rebuild has other data"
+            if not problems and spoil is not lose_the_image_on_the_node:
                 assert site.restore() == site.saved, "there is no problem, but a restore has other data"
     except BaseException:
         sites.discard()  # so that the next row does not inherit the fault
