@@ -23,7 +23,8 @@ struct backups {
 	bool verifies;     /* the database has a schedule of verifications */
 	bool mounts_files; /* the operator has added that volume to the database */
 	bool files_in_use; /* by the database or by staging, now or earlier */
-	const char *keep;  /* the database's retention */
+	bool repaired; /* or the repository was replaced, so a listed problem of damage may end */
+	const char *keep; /* the database's retention */
 };
 
 extern struct backups backups;

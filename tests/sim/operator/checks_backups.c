@@ -36,7 +36,7 @@ enum lasting {
 
 static LIST_OF(struct proof) proofs;
 static uint64_t lasting_since[LASTINGS];
-static char *damage_reported; /* the ID of the repository whose damage was listed as a problem */
+static bool damage_reported; /* at the latest request for the problems */
 /* What staging must find when it next starts on that host. */
 static struct host *staging_host;
 static unsigned staging_data;
@@ -216,7 +216,6 @@ static const char *backup_defect(const struct store *s, const struct slot_data *
 
 static void repository_problems_check(const struct store *s)
 {
-	const char *repository = store_repository(s)->repository.id;
 	const struct slot_data *d = data_shown(s);
 	const struct service *db = app_service(s, &history.apps[APP_DB]);
 	const struct saved_snapshot *latest =
@@ -225,9 +224,10 @@ static void repository_problems_check(const struct store *s)
 	bool lost = latest && latest->removed && !damaged && db && app_wanted(s, db);
 	bool listed = (damaged || damage_reported) && problem_is_listed("repository-damaged", "");
 
-	if (damaged && !listed && str_same(damage_reported, repository))
+	if (damaged && !listed && damage_reported && !backups.repaired)
 		check_fail(CHECK_SILENT_DAMAGE, "the problem is gone, but the damage is not");
-	str_set(&damage_reported, listed ? repository : NULL);
+	damage_reported = listed;
+	backups.repaired &= listed;
 	if (has_lasted(LASTING_SILENT_DAMAGE, damaged && !listed, CYCLE_US))
 		check_fail(CHECK_SILENT_DAMAGE, "the repository is damaged, and has no problem");
 	if (has_lasted(LASTING_STALE_DAMAGE, listed && !damaged, CYCLE_US))

@@ -253,15 +253,18 @@ static bool instant_exists(const unsigned data[VOLUMES], unsigned set)
 		for (enum volume_index v = 0; v < VOLUMES; v++)
 			if (set & 1u << v)
 				same = same && instants.v[i].data[v] == data[v];
-		/* A restore from another service gives a volume the contents of the other. */
-		if (same ||
-		    (backups.active && ((set == 1u << VOLUME_DATA &&
-					 instants.v[i].data[VOLUME_FILES] == data[VOLUME_DATA]) ||
-					(set == 1u << VOLUME_FILES &&
-					 instants.v[i].data[VOLUME_DATA] == data[VOLUME_FILES]))))
+		if (same)
 			return true;
 	}
 	return false;
+}
+
+/* Returns whether a single volume has contents of the other, as after `restore --from`. */
+static bool instant_is_foreign(const unsigned data[VOLUMES], unsigned set)
+{
+	const unsigned swapped[VOLUMES] = {data[VOLUME_FILES], data[VOLUME_DATA]};
+
+	return backups.active && set != ALL_VOLUMES && instant_exists(swapped, set ^ ALL_VOLUMES);
 }
 
 void version_read(struct file *version, const char *what, unsigned ret[VOLUMES])
@@ -287,7 +290,7 @@ void version_read(struct file *version, const char *what, unsigned ret[VOLUMES])
 				   "%s on %s mixes the writes %u and %u of volume %s", what, host,
 				   log, table, volume_names[v]);
 	}
-	if (!instant_exists(ret, set))
+	if (!instant_exists(ret, set) && !instant_is_foreign(ret, set))
 		check_fail(CHECK_TORN_COPY, "%s on %s has volumes of different instants", what,
 			   host);
 }

@@ -37,8 +37,7 @@ static const struct slot_data *slot_shown(const struct app *a)
 	return (a->role == APP_DB ? data_shown : staging_shown)(leader_await());
 }
 
-/* Waits until the app's slot has no operation and no backup, or with `verification`, until it has
- * no verification. */
+/* Waits for the end of the slot's verification, or else of its operation and its backup. */
 static void slot_await(const struct app *a, bool verification)
 {
 	for (uint64_t until = history.sim.now + PATIENCE_US; history.sim.now < until;
@@ -224,6 +223,7 @@ static void step_spoil(struct app *db)
 static void step_repair(void)
 {
 	trace("$ restic forget, for the damaged snapshots");
+	backups.repaired = true;
 	LIST_EACH (s, &saved_snapshots)
 		s->removed |= s->damaged;
 }
@@ -239,6 +239,7 @@ static void step_repository_change(void)
 				     .state_key = {key, sizeof key}};
 
 	command_begin("backup enable %s", id);
+	backups.repaired = true;
 	if (command_send(
 		    &(struct control_request){.op = CONTROL_REPOSITORY_SET, .repository = &r}) < 0)
 		check_command_refused();
