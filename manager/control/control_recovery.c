@@ -17,6 +17,7 @@
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/swarm/slot_view.h"
+#include "model/swarm/verification.h"
 #include "model/value/volume_kept.h"
 
 /* ---- Warnings ---- */
@@ -93,6 +94,23 @@ static void loss_warn(const struct slot_request *x, const struct slot_operation 
 		     slot, node, taken, where);
 }
 
+/* Warns of a snapshot that was taken after the last good one, if a verification has failed. */
+static void verification_warn(const struct slot_request *x, const struct slot_operation *op,
+			      const char *slot)
+{
+	const struct slot_verification *v = x->d->verification;
+
+	if (!op->snapshot || op->foreign || !v || !v->failure)
+		return;
+	if (!v->success)
+		WARN(x, "The latest verification of %s has failed, and none has passed.", slot);
+	else if (!str_same(op->snapshot, v->success->snapshot) && op->taken >= v->success->taken)
+		WARN(x,
+		     "The latest verification of %s has failed. Snapshot %.8s was the last to "
+		     "pass.",
+		     slot, str_or_empty(v->success->snapshot));
+}
+
 /* Warns if the old task may still be writing when the new one starts. */
 static void second_writer_warn(const struct slot_request *x, const struct slot_operation *op,
 			       const char *slot)
@@ -128,6 +146,7 @@ static void recovery_warn(const struct slot_request *x)
 	if (!op->from) /* it has neither data nor a task */
 		return;
 	loss_warn(x, op, slot);
+	verification_warn(x, op, slot);
 	if (op->kind == OPERATION_FAILOVER && standby_predates_stop(x->d->standby))
 		WARN(x,
 		     "That copy is older than the clean stop of %s. Waiting for node %s loses "

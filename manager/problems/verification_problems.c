@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/swarm/service.h"
 #include "model/swarm/verification.h"
@@ -60,7 +61,11 @@ void verification_problems(const struct store *s, const struct service *svc,
 	if (v->failure) {
 		draft.code = PROBLEM_VERIFICATION_FAILED;
 		draft.critical = true;
-		message = xasprintf("Its latest verification has failed: %s.", v->failure);
+		message = v->success ? xasprintf("Snapshot %.8s was the last to pass. Its latest "
+						 "verification has failed: %s.",
+						 str_or_empty(v->success->snapshot), v->failure)
+				     : xasprintf("Its latest verification has failed: %s.",
+						 v->failure);
 	} else if (v->success) {
 		message = xasprintf("Its backup was last verified %s ago: %s.",
 				    age_text(view->now - v->success->verified).text,

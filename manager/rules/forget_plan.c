@@ -35,6 +35,18 @@ static void plan_images_read(struct forget_plan *p, const struct store *s)
 			   str_or_empty(records->all.v[i].snapshot));
 }
 
+/*
+ * Spares the snapshot that is being verified. It also spares the last one that has passed, while a
+ * later one has failed or may fail, because that may be the only one with usable data.
+ */
+static void plan_verification_read(struct forget_plan *p, const struct slot_verification *v)
+{
+	if (v->running && v->snapshot)
+		strs_add(&p->spared, v->snapshot);
+	if (v->success && v->success->snapshot && (v->scheduled || v->running || v->failure))
+		strs_add(&p->spared, v->success->snapshot);
+}
+
 void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,
 		      int64_t now_ns)
 {
@@ -49,8 +61,8 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 
 		if (op && op->snapshot)
 			strs_add(&p->spared, op->snapshot);
-		if (slot_verification_of(d) && d->verification->snapshot)
-			strs_add(&p->spared, d->verification->snapshot);
+		if (d->verification)
+			plan_verification_read(p, d->verification);
 		if (!latest)
 			continue;
 		strs_add(&p->spared, latest);

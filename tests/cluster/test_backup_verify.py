@@ -94,6 +94,8 @@ def test_a_backup_is_verified_beside_the_running_task(swarm, repository):
     db.back_up()
     assert f"the command of {COMMAND} exited with status 1" in db.fails()
     assert db.problems() == ["verification-failed"] and not db.remains()
+    warnings = swarm.ask("m1", "POST", "/services/plain/restore?slot=1&dry-run=1")["Warnings"]
+    assert f"Snapshot {snapshot[:8]} was the last to pass" in str(warnings)
     assert f"verified snapshot {snapshot[:8]}" in db.passes(f"--snapshot={snapshot[:8]}")
     assert db.problems() == ["verification-failed"]
 

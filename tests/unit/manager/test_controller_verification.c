@@ -177,6 +177,36 @@ static void retention_spares_the_snapshot_and_waits(void **state)
 	assert_true(maintenance_repository_is_busy(c->store));
 }
 
+/* Returns whether retention spares the first snapshot once the slot has recorded another. */
+static bool first_snapshot_is_spared(void)
+{
+	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
+	struct slot_data *d = controllers_edit(c, KIND_SLOT_DATA, data()->o.id);
+
+	str_set(&d->backup->snapshot, OLDER_ID);
+	controllers_update(c, d);
+	forget_plan_init(&plan, c->store, &(struct strs){0}, c->now);
+	return strs_has(&plan.spared, SNAPSHOT_ID);
+}
+
+static void retention_spares_the_last_good_snapshot_after_a_failure(void **state)
+{
+	backed_up_swarm_start(YEARLY);
+	(void)verify(NULL);
+	assert_false(first_snapshot_is_spared());
+	failing = ORDER_VERIFY;
+	assert_non_null(verify(NULL)->failure);
+	assert_true(first_snapshot_is_spared());
+	assert_says(problem_message("verification-failed"), "was the last to pass");
+}
+
+static void retention_spares_the_last_good_snapshot_between_scheduled_runs(void **state)
+{
+	backed_up_swarm_start(HOURLY);
+	(void)verify(NULL);
+	assert_true(first_snapshot_is_spared());
+}
+
 static void a_run_that_outlasts_its_interval_lets_retention_run(void **state)
 {
 	const struct swarm_repository *r;
@@ -246,6 +276,8 @@ int main(void)
 		SWARM_TEST(a_node_has_one_verification_at_a_time),
 		SWARM_TEST(the_container_counts_as_a_task_of_the_quota),
 		SWARM_TEST(retention_spares_the_snapshot_and_waits),
+		SWARM_TEST(retention_spares_the_last_good_snapshot_after_a_failure),
+		SWARM_TEST(retention_spares_the_last_good_snapshot_between_scheduled_runs),
 		SWARM_TEST(a_run_that_outlasts_its_interval_lets_retention_run),
 		SWARM_TEST(an_order_that_exceeds_its_limit_is_not_given),
 		SWARM_TEST(a_report_is_cut_to_its_limit),
