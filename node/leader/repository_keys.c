@@ -207,18 +207,15 @@ struct key_check *key_check_start(struct engine *engine, const struct swarm_repo
 
 static void probe_listed(struct key_check *k, const struct buf *output)
 {
-	CLEANUP(strs_done) struct strs listed = {0};
-	auto_free char *text = xstrdup(buf_text(output));
+	LIST_EACH (key, &k->keys.user) {
+		auto_free char *listed = restic_key_id_expand(buf_text(output), key->key);
 
-	for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
-		if (restic_id_is_valid(line))
-			strs_add(&listed, line);
-	LIST_EACH (key, &k->keys.user)
-		if (!restic_key_id_find(&listed, key->key)) {
+		if (!listed) {
 			check_fault(k,
 				    xasprintf("key %.8s has been replaced or removed", key->key));
 			return;
 		}
+	}
 	k->unread = k->keys.user.n;
 	check_advance(k);
 }
