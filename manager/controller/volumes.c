@@ -102,6 +102,17 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 		b->renewal = RENEWAL_STARTED;
 }
 
+/*
+ * A slot that was released or bound by hand may get other volumes. A creation time that is still
+ * unknown must then not be taken from them, so it gets a value that matches none.
+ */
+static void covered_distrust(struct slot_backup *b)
+{
+	LIST_EACH (volume, &b->covered)
+		if (!str_is_set(volume->value))
+			str_set(&volume->value, "unknown");
+}
+
 /* `was` is the slot's node before this step. */
 static void backup_step(struct slot_step *x, const char *was)
 {
@@ -126,6 +137,8 @@ static void backup_step(struct slot_step *x, const char *was)
 		slot_backup_end(b, BACKUP_OVERTAKEN, now);
 	else if (b->running && slot_node_is_lost(x, x->d->node, LIMIT_COPYING_DOWN_S))
 		slot_backup_end(b, "its node is down", now);
+	if (!was)
+		covered_distrust(b);
 	if (!slot_operation_of(x->d) && !member_is_busy(x))
 		backup_coverage_step(x, b);
 	if (b->running)
