@@ -264,7 +264,7 @@ static void fetch_query(struct fetch *f, const char *command,
 	const char *args[] = {command, "--json", f->w.x->order.snapshot, NULL};
 
 	repository_work_run(&f->w, &(struct restic_command){.args = args,
-							    .read_only = true,
+							    .read_only = !fetch_locks(f),
 							    .output_max = LIMIT_FETCH_LISTING,
 							    .done = done});
 }

@@ -64,6 +64,15 @@ def test_a_backup_says_which_lock_it_waits_for(swarm, repository, db):
     assert not waiting()
 
 
+def test_a_verification_reads_the_index_only_under_a_lock(swarm, repository, db):
+    db.back_up("verified")
+    locked = []
+    # A prune removes index files. The leader's retention waits while a verification runs.
+    with repository.answering("w1", "GET /index/", lambda: locked.append(bool(repository.files("locks")))):
+        ok(swarm, "m1", "backup", "verify", "db")
+    assert locked and all(locked)
+
+
 def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):
     arrived, ended = threading.Event(), threading.Event()
 
