@@ -202,6 +202,9 @@ int control_repository_result(struct control *c, const struct control_request *r
 		str_set(&next->state.snapshot, r->repository->state.snapshot);
 	if (r->repository->pruned)
 		next->pruned = r->repository->pruned;
+	/* The first listing has snapshots of this swarm if backups were disabled and enabled. */
+	if (!old->highest_date && r->repository->highest_date > 1)
+		repository_check_expedite(next);
 	if (r->repository->highest_date) {
 		next->highest_date = r->repository->highest_date;
 		str_set(&next->highest_dated, r->repository->highest_dated);

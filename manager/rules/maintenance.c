@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "manager/rules/repository_check.h"
 #include "manager/rules/repository_keys.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
@@ -107,7 +108,7 @@ static int64_t forget_time(const struct store *s, int64_t now_ns, struct strs *r
 	const struct slot_data *d;
 	struct store_walk w;
 
-	if (maintenance_keeps_all(r))
+	if (maintenance_keeps_all(r) || repository_check_is_expedited(r))
 		return INT64_MAX;
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(d);

@@ -9,12 +9,24 @@
 
 _Static_assert(LIMIT_CHECK_PARTS == 32, "a set of parts is a uint32_t");
 
+/* A schedule that begins before the object was created marks the check as expedited. */
+void repository_check_expedite(struct swarm_repository *r)
+{
+	if (r->check.adopted)
+		r->check.since = r->o.created - 1;
+}
+
+bool repository_check_is_expedited(const struct swarm_repository *r)
+{
+	return r->check.adopted && r->check.since < r->o.created;
+}
+
 int64_t repository_check_due(const struct swarm_repository *r, int64_t period_ns, int64_t now_ns)
 {
 	const struct repository_check *c = &r->check;
 	int64_t since = c->since ? c->since : r->o.created;
 
-	if (since > now_ns || c->ended > now_ns)
+	if (since > now_ns || c->ended > now_ns || (repository_check_is_expedited(r) && !c->error))
 		return 0;
 	return c->error ? c->ended + MIN_OF(period_ns, LIMIT_CHECK_RETRY_S * NS_PER_SEC)
 			: since + period_ns;

@@ -172,6 +172,37 @@ static void a_check_is_due_daily_and_then_overdue(void **state)
 			 repository()->check.ended + LIMIT_CHECK_RETRY_S * NS_PER_SEC);
 }
 
+/* Records a listing in which this swarm's snapshots reach this date, or 1 if it has none. */
+static void listing_record(int64_t highest_date)
+{
+	controllers_ask(c, &(struct control_request){.op = CONTROL_REPOSITORY_RESULT,
+						     .version = repository()->o.version.index,
+						     .repository = &(struct swarm_repository){
+							     .highest_date = highest_date}});
+}
+
+static void retention_waits_for_a_check_after_backups_are_enabled_again(void **state)
+{
+	start();
+	listing_record(1);
+	listing_record(c->now);
+	assert_true(repository_check_due(repository(), PERIOD, c->now) > c->now);
+	assert_false(retention_is_suspended());
+	controllers_ask(c, &(struct control_request){.op = CONTROL_REPOSITORY_REMOVE});
+	work();
+	enable("first", NULL);
+	listing_record(c->now);
+	RECORD(.read = 0);
+	assert_int_equal(repository_check_due(repository(), PERIOD, c->now), 0);
+	assert_int_equal(repository_check_subset(&repository()->check, LARGE).t, 1);
+	RECORD(.read = CHECK_ALL_PARTS, .error = TEXT("timeout"));
+	assert_true(repository_check_due(repository(), PERIOD, c->now) > c->now);
+	assert_true(retention_is_suspended());
+	RECORD(.read = CHECK_ALL_PARTS);
+	assert_true(repository_check_due(repository(), PERIOD, c->now) > c->now);
+	assert_false(retention_is_suspended());
+}
+
 static void only_a_snapshot_that_is_still_the_latest_is_missing(void **state)
 {
 	start();
@@ -295,6 +326,7 @@ int main(void)
 		CASE(the_retry_of_a_first_check_reads_only_a_part),
 		CASE(damage_stays_until_the_data_that_was_read_has_passed),
 		CASE(a_check_is_due_daily_and_then_overdue),
+		CASE(retention_waits_for_a_check_after_backups_are_enabled_again),
 		CASE(only_a_snapshot_that_is_still_the_latest_is_missing),
 		CASE(append_only_lasts_until_it_is_turned_off_also_in_a_rebuild),
 		CASE(another_repository_is_backed_up_at_once),
