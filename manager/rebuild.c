@@ -218,6 +218,8 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 	repository->pruned = old->pruned;
 	if (repository_is_append_only(old))
 		*(repository->append_only = xmalloc(sizeof(bool))) = true;
+	STRS_EACH (id, &old->keys.superseded)
+		strs_add(&repository->keys.superseded, id);
 	repository->check.damage = xstrdup(old->check.damage);
 	repository->check.suspect = old->check.suspect;
 	changes_init(&out);

@@ -177,6 +177,55 @@ void backup_keys_enable(struct backup_request *b)
 	keys_prepare(b, enable_send);
 }
 
+/* ---- Rebuilding ---- */
+
+/* Runs a command whose failure leaves the recorded keys as they are. */
+static void refresh_run(struct backup_request *b, const char *const *args, backup_step *next)
+{
+	backup_command(b,
+		       &(struct restic_command){.args = args,
+						.password = b->password,
+						.read_only = !str_same(args[0], "key"),
+						.timeout_ms = LIMIT_REPOSITORY_OPEN_MS,
+						.output_max = LIMIT_REPOSITORY_ACCESS},
+		       BACKUP_ANY_ERROR, next);
+}
+
+static void refresh_identified(struct backup_request *b)
+{
+	if (b->status == 0 &&
+	    restic_keys_parse(buf_text(&b->output), b->output.len, &b->keys, NULL) == 0) {
+		strmap_done(&b->access.keys.user);
+		strmap_set(&b->access.keys.user, b->keys.v[b->keys.current].id, "");
+	}
+	b->then(b);
+}
+
+/* `key list` needs a lock, which a lost server may hold, so it runs only if a key is gone. */
+static void refresh_listed(struct backup_request *b)
+{
+	bool gone = false;
+
+	LIST_EACH (key, &b->access.keys.user) {
+		auto_free char *listed = restic_key_id_expand(buf_text(&b->output), key->key);
+
+		gone |= !listed;
+	}
+	if (b->status == 0 && gone)
+		refresh_run(b, (const char *[]){"key", "list", "--json", NULL}, refresh_identified);
+	else
+		b->then(b);
+}
+
+void backup_keys_refresh(struct backup_request *b, backup_step *then)
+{
+	b->then = then;
+	if (b->access.keys.user.n)
+		refresh_run(b, (const char *[]){"list", "keys", NULL}, refresh_listed);
+	else
+		then(b);
+}
+
 /* ---- Changing the password ---- */
 
 static void password_send(struct backup_request *b)

@@ -7,6 +7,7 @@
 #include "api/backup/rebuild.h"
 
 #include "api/backup/access.h"
+#include "api/backup/keys.h"
 #include "api/backup/rebuild_images.h"
 #include "api/backup/state.h"
 #include "api/cluster/backup.h"
@@ -70,9 +71,17 @@ static void state_prepare(struct backup_request *b)
 		backup_access_add_key(b, key_added);
 }
 
+static void state_opened(struct backup_request *b)
+{
+	if (api_restore_options(b->r).dry_run || b->access.repository.rehearsal)
+		state_prepare(b);
+	else
+		backup_keys_refresh(b, state_prepare);
+}
+
 static void state_received(struct backup_request *b)
 {
-	backup_state_open(b, state_prepare);
+	backup_state_open(b, state_opened);
 }
 
 static bool snapshot_is_state(const struct restic_snapshot *s, const void *arg)

@@ -106,7 +106,7 @@ static void command_done(void *arg, int status, struct buf *output, const struct
 	buf_done(&b->output);
 	b->output = *output;
 	*output = BUF_INIT(0);
-	if (status < 0 && status != b->expected)
+	if (status < 0 && status != b->expected && b->expected != BACKUP_ANY_ERROR)
 		failure_explain(b, e, &b->r->err);
 	else if (status == -EUCLEAN)
 		failure_explain(b, e, &b->unreadable);

@@ -49,6 +49,7 @@ struct backup_request {
 
 /* Uses the swarm's repository, unless `m` is NULL. If it returns NULL, it has responded. */
 struct backup_request *backup_request_new(struct api_req *r, struct manager *m);
+#define BACKUP_ANY_ERROR 1 /* as `expected`, for a command that the request can do without */
 /*
  * Runs the command, by default on `access`. The error `expected`, unless it is 0, does not end the
  * request.

@@ -114,11 +114,16 @@ int control_repository_password(struct control *c, const struct control_request 
 
 	if (!old)
 		return err_set(e, -ENOENT, REPOSITORY_MISSING);
-	if (!r->repository || !str_same(old->repository.id, r->repository->repository.id) ||
+	if (!r->repository || !r->repository->keys.user.n || !r->repository->repository.key)
+		return err_set(e, -EINVAL, "the request lacks the keys of the new password");
+	if (!str_same(old->repository.id, r->repository->repository.id) ||
 	    !repository_knows_state_key(r->repository, &old->state_key))
-		return err_set(e, -EEXIST,
-			       "another request has just changed the repository or its password; "
-			       "`restic key list` shows the keys that this one has added");
+		return err_set(
+			e, -EEXIST,
+			"another request has just changed the repository or its password; "
+			"this request's new password keeps the keys %.8s and %.8s, so unless "
+			"it is in use, remove them with `restic key remove`",
+			r->repository->keys.user.v[0].key, r->repository->repository.key);
 	if (control_feature_check(c->view, FEATURE_BACKUP_KEYS, CONTROL_PASSWORD_FEATURE, e) < 0)
 		return e->code;
 	given = *r->repository; /* shallow copies */

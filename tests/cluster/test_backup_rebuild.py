@@ -6,7 +6,8 @@ import json
 import subprocess
 
 import pytest
-from repositorylib import LONG_S, Ledger, Repository, fails, ok, snapshots, volume_path
+from repositorylib import LONG_S, PASSWORD, Ledger, Repository, fails, ok, snapshots, volume_path
+from samplerepository import write_key
 from swarmlib import BIN, IMAGE
 from waiting import assert_stays, wait_for
 
@@ -191,3 +192,17 @@ def test_a_new_leader_continues_the_backups_of_the_state(make_cluster):
     db.back_up("saved")
     assert [snapshot["Name"] for snapshot in snapshots(swarm, follower)] == ["(swarm state)", "db.1", "(swarm state)"]
     assert "1 services" in ok(swarm, follower, "backup", "rebuild", *repository.flags, "--dry-run")
+
+
+def test_a_replaced_key_that_has_rebuilt_the_swarm_is_no_fault(make_cluster):
+    swarm = make_cluster(2, 0, formed=False)
+    ok(swarm, "m1", "swarm", "init")
+    repository = Repository(swarm.base).create().enable(swarm)
+    swarm.tool("crash", "m1")
+    listed = json.loads(repository.restic("key", "list", "--json"))
+    recorded, = (repository.path / "keys").glob(next(key["id"] for key in listed if key["current"]) + "*")
+    recorded.unlink()
+    write_key(repository.path, repository.master, PASSWORD)
+    ok(swarm, "m2", "backup", "rebuild", *repository.flags)
+    wait_for("the check of the keys", lambda: swarm.get("m2", "/backup")["SwarmState"].get("EndedAt"), LONG_S)
+    assert not swarm.get("m2", "/backup").get("Keys")

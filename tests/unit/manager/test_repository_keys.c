@@ -5,6 +5,7 @@
 
 #include "base/crypt/seal.h"
 #include "base/limits/swarm/repository.h"
+#include "manager/manager_backup.h"
 #include "manager/rules/maintenance.h"
 #include "manager/rules/repository_keys.h"
 
@@ -37,7 +38,8 @@ static int request(enum control_op op, const char *id, uint8_t from, uint8_t to,
 		   const char *old_key)
 {
 	struct swarm_repository r = {
-		.repository = {.id = TEXT(id), .location = TEXT(id)},
+		.repository = {.id = TEXT(id), .location = TEXT(id), .key = TEXT("dddddddd")},
+		.keys.user = {&(struct strmap_entry){TEXT("eeeeeeee"), TEXT("")}, 1},
 		.state_key = key_of(to),
 		.earlier_state_keys = key_of(from),
 		.keys.superseded = {(char *[]){TEXT(old_key)}, old_key != NULL}};
@@ -117,9 +119,22 @@ static void a_change_can_be_repeated_but_not_overtaken(void **state)
 {
 	assert_int_equal(CHANGE(1, 2, "aaaaaaaa"), 0);
 	assert_int_equal(CHANGE(1, 3, NULL), -EEXIST);
+	assert_non_null(strstr(err_text(&last), "eeeeeeee and dddddddd"));
 	assert_int_equal(CHANGE(1, 2, FULL_ID), 0);
 	assert_int_equal(CHANGE(2, 3, "bbbbbbbb"), 0);
 	assert_int_equal(store_repository(store)->keys.superseded.n, 2);
+}
+
+static void a_rebuild_keeps_the_superseded_keys(void **state)
+{
+	struct swarm_repository access = {0};
+
+	assert_int_equal(CHANGE(1, 2, "aaaaaaaa"), 0);
+	assert_int_equal(
+		rebuild_prepare(store, &access, &(struct restic_snapshots){0}, false, NULL), 0);
+	assert_true(strs_has(&store_repository(store)->keys.superseded, "aaaaaaaa"));
+	assert_false(repository_keys_are_removable(store_repository(store)));
+	table_done(&swarm_repository_table, &access);
 }
 
 static void an_older_manager_prevents_a_change_and_gets_no_records(void **state)
@@ -248,6 +263,7 @@ int main(void)
 		CASE(the_newest_state_keys_are_kept_up_to_their_limit),
 		CASE(another_repository_inherits_no_keys),
 		CASE(a_change_can_be_repeated_but_not_overtaken),
+		CASE(a_rebuild_keeps_the_superseded_keys),
 		CASE(an_older_manager_prevents_a_change_and_gets_no_records),
 		CASE(keys_are_removed_only_once_the_new_password_can_rebuild),
 		cmocka_unit_test(a_missing_key_is_a_fault_and_a_key_in_use_is_never_superseded),
