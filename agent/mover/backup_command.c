@@ -35,9 +35,14 @@ static void command_on_closed(uv_handle_t *handle)
 /* Sets the result, unless there is one, and ends the command once its start has completed. */
 static void command_end(struct backup_command *c, int status, const char *how)
 {
+	const char *output = buf_text(&c->output);
+	size_t n = c->output.len;
+
+	while (n && output[n - 1] == ' ')
+		n--;
 	if (c->attach && status < 0)
-		(void)err_set(&c->err, status, "the command of %s %s%s%s", c->label, how,
-			      c->output.len ? ": " : "", buf_text(&c->output));
+		(void)err_set(&c->err, status, "the command of %s %s%s%.*s", c->label, how,
+			      n ? ": " : "", (int)n, output);
 	if (c->attach)
 		engine_attach_close(TAKE_PTR(c->attach));
 	if (c->starting || uv_is_closing((uv_handle_t *)&c->timer))

@@ -8,6 +8,7 @@
 #include "agent/mover/verify.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <sys/utsname.h>
 
 #include "agent/engine/engine_attach.h"
@@ -143,11 +144,16 @@ static void error_add_output(struct verify *v)
 	size_t used = strlen(v->err.msg) + sizeof OUTPUT_INTRO, end = v->output.len;
 	const char *text = buf_text(&v->output);
 	const struct err cause = v->err;
+	const char *space;
 	size_t n;
 
 	while (end && strchr(" |", text[end - 1]))
 		end--;
 	n = MIN_OF(end, ERR_MSG_MAX - MIN_OF(used, (size_t)ERR_MSG_MAX));
+	space = memchr(text + end - n, ' ', n);
+	/* If the output was cut, its first word may be incomplete. */
+	if (space && (n < end || v->output.len >= LIMIT_VERIFICATION_OUTPUT))
+		n = (size_t)(text + end - space) - 1;
 	if (n)
 		(void)err_set(&v->err, cause.code, "%s" OUTPUT_INTRO "%.*s", cause.msg, (int)n,
 			      text + end - n);
@@ -296,7 +302,9 @@ static void command_run(struct verify *v, struct container *c)
 {
 	struct err e = ERR_INIT;
 
-	verify_report_step(v, "running the verification command");
+	verify_report_step(
+		v, v->command_ns ? "repeating the verification command, which has not passed yet"
+				 : "running the verification command");
 	v->pending = true;
 	if (backup_command_start_in(v->x, c, VERIFY_COMMAND_LABEL, verify_on_command, v,
 				    &v->command, &e) < 0)
@@ -473,7 +481,9 @@ static void verify_on_fetched(void *arg, int status, const struct err *e)
 	v->report.restore_ns = verify_elapsed_ns(v);
 	v->began_ns = clock_mono_ns();
 	progress->bytes = progress->total = 0;
-	if (!verify_advances(v, status, "cannot restore the snapshot: ", e))
+	/* verify_on_listed() refuses with -EEXIST, before anything is restored. */
+	if (!verify_advances(v, status,
+			     status == -EEXIST ? "" : "cannot restore the snapshot: ", e))
 		return;
 	verify_report_step(v, "starting the container");
 	verify_job_start(v, prepare_run, prepare_done);
@@ -502,8 +512,8 @@ static int verify_on_listed(void *arg, const struct restic_snapshots *list,
 				"the slot's snapshots come from different volumes or swarms, "
 				"as after a volume was added or lost; if snapshot %.8s has "
 				"the right data, accept it with `shoal backup verify "
-				"--snapshot %.8s`",
-				own->id, own->id);
+				"--snapshot %.8s %s.%" PRIu64 "`",
+				own->id, own->id, v->x->order.service_name, v->x->order.slot);
 	return 0;
 }
 

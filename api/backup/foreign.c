@@ -21,9 +21,10 @@ const struct restic_snapshot *backup_foreign_choose(struct backup_request *b, co
 
 	backup_snapshots_filter(b, snapshot_is_named, from);
 	if (!list->n)
-		(void)err_set(&b->r->err, -ENOENT,
-			      "the repository has no snapshot of \"%.100s\"; see `shoal backup ls`",
-			      from);
+		(void)err_set(
+			&b->r->err, -ENOENT,
+			"the repository has no snapshot of \"%.100s\"%s; see `shoal backup ls`",
+			from, access_is_scoped(b->r->token) ? " in this token's stacks" : "");
 	LIST_EACH (s, list)
 		if (s->slot != list->v->slot && !http_req_arg(b->r->http, "snapshot"))
 			(void)err_set(

@@ -119,6 +119,16 @@ static void report_reply(struct backup_request *b)
 	api_reply_table(b->r, 200, &rebuild_report_table, &b->report);
 }
 
+/* Reports the restored state only on request, because an older client would then read `swarm`. */
+static void restored_state_describe(struct backup_request *b, const char *id)
+{
+	if (!query_bool(b->r->query, "restoredState", false))
+		return;
+	LIST_EACH (s, &b->snapshots)
+		if (!b->report.state && str_same(s->id, id))
+			b->report.state = table_dup(&restic_snapshot_table, s);
+}
+
 static void remaining_reply(struct backup_request *b)
 {
 	struct manager *m = api_manager(b->r);
@@ -131,6 +141,7 @@ static void remaining_reply(struct backup_request *b)
 			       "readable ones, add --snapshot %.8s: %s",
 			       str_or_empty(stored->rebuilt_from), err_text(&b->unreadable));
 	} else if (same) {
+		restored_state_describe(b, stored->rebuilt_from);
 		rebuild_describe(manager_store(m), &b->snapshots, false, &b->report);
 		rebuild_images_describe(b, manager_store(m));
 		rebuild_images_load(b, report_reply);

@@ -244,18 +244,20 @@ static const struct restic_snapshot *snapshot_find(struct backup_request *b, con
 }
 
 /* Adds the snapshot to the choices of an error. Those that do not fit are left out. */
-static void choice_add(struct buf *choices, const struct restic_snapshot *s)
+static void choice_add(struct buf *choices, const struct restic_snapshot *s, bool with_history)
 {
 	char taken[TIME_TEXT_MAX], rebuilt[TIME_TEXT_MAX];
-	auto_free char *origin = NULL;
+	auto_free char *detail = NULL;
 
 	time_format(s->time - s->time % NS_PER_SEC, taken);
 	time_format(s->rebuilt, rebuilt);
 	if (s->origin)
-		origin = xasprintf(", rebuilt from %.12s%s%s", s->origin, s->rebuilt ? " at " : "",
+		detail = xasprintf(", rebuilt from %.12s%s%s", s->origin, s->rebuilt ? " at " : "",
 				   s->rebuilt ? rebuilt : "");
+	else if (with_history && s->history)
+		detail = xasprintf(", history %.12s", s->history);
 	(void)buf_addf(choices, "%s%.8s (%s, swarm %.12s%s)", choices->len ? ", " : "", s->id,
-		       taken, s->swarm, str_or_empty(origin));
+		       taken, s->swarm, str_or_empty(detail));
 }
 
 const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, const char *swarm,
@@ -279,7 +281,7 @@ const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, c
 		key = xasprintf("%s %s", str_same(ret->swarm, swarm) ? "" : s->swarm,
 				str_or_empty(s->history));
 		if (!strmap_get(&seen, key))
-			choice_add(&choices, s);
+			choice_add(&choices, s, http_req_arg(b->r->http, "from") != NULL);
 		strmap_set(&seen, key, "");
 	}
 	if (b->unreadable.code)

@@ -3,6 +3,8 @@
  */
 #include "api/backup/routes.h"
 
+#include <inttypes.h>
+
 #include "api/backup/access.h"
 #include "api/backup/check.h"
 #include "api/backup/foreign.h"
@@ -214,6 +216,11 @@ static void verification_send(struct backup_request *b)
 		(void)err_set(&r->err, -ENOENT,
 			      "snapshot %.8s is not of this slot; see `shoal backup ls`",
 			      chosen->id);
+	if (!chosen && r->err.code == -ENOENT && !http_req_arg(r->http, "snapshot"))
+		(void)err_set(&r->err, -ENOENT,
+			      "the repository has no snapshot of %s.%" PRIu64
+			      "; take one with `shoal backup run %s`",
+			      w.svc->spec.name, w.slot, w.svc->spec.name);
 	if (!chosen || r->err.code) {
 		api_reply_error(r, &r->err);
 		return;

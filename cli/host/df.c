@@ -388,9 +388,7 @@ static void print_copies(struct cli *c, const struct df_view *v)
 
 	size_human((double)v->copies_size, 4, size);
 	if (v->copies)
-		(void)fprintf(c->out,
-			      "\nSnapshots and other copies of volumes: %s, including blocks that "
-			      "reflinks share\n",
+		(void)fprintf(c->out, "\nVolume Copies: %s, including blocks that reflinks share\n",
 			      size);
 }
 

@@ -133,16 +133,19 @@ int cli_backup_password(struct cli *c, const struct flags *f)
 	struct id_view answer = {0};
 	struct err e = ERR_INIT;
 	int rc = backup_passwords_send(c, f, &id_view_table, &answer, &e);
+	bool same = rc > 0;
 
 	call_warnings_print(c, &answer.warnings);
-	if (rc == 0 && password_await(c, &v, &e) < 0)
+	if (rc >= 0 && password_await(c, &v, &e) < 0)
 		rc = err_wrap(&e, "the change is incomplete, so keep both passwords and repeat it");
-	if (rc == 0)
-		(void)fputs("The new password now rebuilds the swarm.\n", c->out);
-	if (rc == 0 && (rc = superseded_await(c, &v, &e)) == 0)
+	if (rc >= 0)
+		(void)fprintf(c->out, "The %spassword now rebuilds the swarm.\n",
+			      same ? "" : "new ");
+	if (rc >= 0 && (rc = superseded_await(c, &v, &e)) == 0)
 		(void)fputs(
-			"The password is changed. Other swarms that share it need `shoal backup "
-			"enable` again.\n",
+			same ? "The password is unchanged, because both files have the same one.\n"
+			     : "The password is changed. Other swarms that share the repository "
+			       "need `shoal backup enable` again.\n",
 			c->out);
 	table_done(&id_view_table, &answer);
 	table_done(&repository_view_table, &v);

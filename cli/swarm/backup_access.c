@@ -5,6 +5,7 @@
  */
 #include "cli/swarm/backup_access.h"
 
+#include <ctype.h>
 #include <fcntl.h>
 
 #include "base/file.h"
@@ -109,6 +110,26 @@ int backup_access_send(struct cli *c, const struct flags *f, const char *method,
 	return rc;
 }
 
+/* Returns the text without the white space around it, which restic ignores in a password. */
+static struct bytes password_trim(const struct buf *text)
+{
+	struct bytes ret = {(uint8_t *)text->p, text->len};
+
+	while (ret.n && isspace(ret.p[ret.n - 1]))
+		ret.n--;
+	for (; ret.n && isspace(*ret.p); ret.n--)
+		ret.p++;
+	return ret;
+}
+
+static bool passwords_are_same(const struct buf *a, const struct buf *b)
+{
+	struct bytes x = password_trim(a), y = password_trim(b);
+
+	return x.n == y.n && (!x.n || memcmp(x.p, y.p, x.n) == 0);
+}
+
+/* Returns 1 in place of 0 if both files have the same password, which only repairs the keys. */
 int backup_passwords_send(struct cli *c, const struct flags *f, const struct table *t, void *ret,
 			  struct err *e)
 {
@@ -128,5 +149,7 @@ int backup_passwords_send(struct cli *c, const struct flags *f, const struct tab
 						   {(uint8_t *)next.p, next.len}},
 			 &body);
 	path_add(&path, "/backup/password");
-	return call_read(c, "POST", buf_text(&path), &body, t, ret, e);
+	if (call_read(c, "POST", buf_text(&path), &body, t, ret, e) < 0)
+		return e->code;
+	return passwords_are_same(&old, &next);
 }

@@ -3,6 +3,8 @@
  */
 #include "cli/swarm/backup_images.h"
 
+#include <string.h>
+
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
 #include "model/swarm/image_backup.h"
@@ -60,8 +62,9 @@ int rebuild_images_print(struct cli *c, const struct rebuild_report *r, bool dry
 			(void)fprintf(c->out, "Image %s is on this node already\n", label);
 		} else if (image->snapshot) {
 			(void)fprintf(c->out, "Image %s %s snapshot %.8s%s\n", label,
-				      dry_run ? "is listed as" : "was loaded from", image->snapshot,
-				      dry_run ? ", which was not read" : "");
+				      dry_run ? "would be loaded from" : "was loaded from",
+				      image->snapshot,
+				      dry_run ? "; a dry run does not check its data" : "");
 		} else {
 			strs_add(&lacking, label);
 		}

@@ -78,13 +78,20 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 {
 	char time[TEXT_SHORT];
 
-	if (r->state) {
+	if (r->state && r->swarm) {
 		postdated_warn(c, r->state);
 		time_local(r->state->time, time);
 		(void)fprintf(c->out, "Snapshot:     %.8s from %s\n", r->state->id, time);
 		report_restore(c, f, r->swarm, "The swarm's state");
 	} else {
 		(void)fputs("The swarm's state has been restored already.\n", c->out);
+	}
+	if (r->state && !r->swarm) {
+		time_local(r->state->time, time);
+		(void)fprintf(c->out,
+			      "It came from snapshot %.8s of %s. To use another, first run `shoal "
+			      "swarm leave --force`, which stops this node's tasks.\n",
+			      r->state->id, time);
 	}
 	(void)fputc('\n', c->out);
 	if (r->unreadable) {
@@ -168,6 +175,7 @@ int cli_backup_rebuild(struct cli *c, const struct flags *f)
 
 	/* An older daemon would ignore a parameter, and write to the repository. */
 	restore_path(flag_true(f, "rehearse") ? "/backup/rehearse" : "/backup/rebuild", f, &path);
+	path_query(&path, "restoredState", "1");
 	if (flag_text(f, "snapshot"))
 		path_query(&path, "snapshot", flag_text(f, "snapshot"));
 	if (backup_access_send(c, f, "POST", &path, &rebuild_report_table, &report, &e) < 0)

@@ -1034,6 +1034,7 @@ paths:
           in: query
           description: Verify the state and report it, without restoring it.
           schema: {type: boolean, default: false}
+        - {name: restoredState, in: query, schema: {type: boolean}, description: A repeated request also returns `State`.}
       requestBody:
         required: true
         content:
@@ -1063,6 +1064,7 @@ paths:
         - {name: availability, in: query, schema: {type: string}, description: As for `POST /backup/rebuild`.}
         - {name: dryRun, in: query, schema: {type: boolean}, description: As for `POST /backup/rebuild`.}
         - {name: takeOver, in: query, schema: {type: boolean}, description: It is refused.}
+        - {name: restoredState, in: query, schema: {type: boolean}, description: As for `POST /backup/rebuild`.}
       requestBody:
         required: true
         content:

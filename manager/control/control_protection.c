@@ -173,7 +173,7 @@ static char *weakening_describe(const struct label *l, const struct strmap *from
 			 strmap_get(to, l->name) ? "" : ", its default");
 }
 
-static void weakening_warn(const struct strmap *from, const struct service *s,
+static void weakening_warn(const struct strmap *from, const struct service *s, bool append_only,
 			   struct strs *warnings)
 {
 	for (const struct label *l = label_table; l->name; l++) {
@@ -182,7 +182,10 @@ static void weakening_warn(const struct strmap *from, const struct service *s,
 		if (!label_is_weaker(l, from, &s->spec.labels))
 			continue;
 		how = weakening_describe(l, from, &s->spec.labels);
-		if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
+		if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER && append_only)
+			effect = xstrdup(
+				"; Shoal removes no snapshots while the repository is append-only");
+		else if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
 			effect = s->retention_delay
 					 ? xasprintf("; its snapshots are kept for %u more days",
 						     LIMIT_RETENTION_DELAY_H / 24)
@@ -244,18 +247,21 @@ void control_protection_changed(struct control *c, const struct service *old, st
 {
 	const struct strmap *before = old ? &old->spec.labels : &(struct strmap){0};
 	const struct retention_delay *was = old ? old->retention_delay : NULL;
+	const struct swarm_repository *repository = store_repository(c->view);
+	bool append_only = repository && repository_is_append_only(repository);
 
 	retention_delay_update(&s->retention_delay, before, &s->spec.labels,
 			       !rollback && !c->commit && !access_is_scoped(c->token));
 	/* An admin's change also puts into force what has waited. */
-	if (was && !s->retention_delay && retention_is_shorter(&was->before, &s->spec.labels) &&
+	if (was && !append_only && !s->retention_delay &&
+	    retention_is_shorter(&was->before, &s->spec.labels) &&
 	    !retention_is_shorter(before, &s->spec.labels))
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("the shorter retention of service %s is no longer delayed: older "
 				  "snapshots are removed from now on",
 				  s->spec.name);
 	if (labels_protect_volumes(before))
-		weakening_warn(before, s, &c->answer->warnings);
+		weakening_warn(before, s, append_only, &c->answer->warnings);
 	if (s->retention_delay && retention_is_shorter(before, &s->spec.labels) &&
 	    control_feature_need(c, FEATURE_KEEP_DELAY, "", NULL) < 0)
 		strs_add(&c->answer->warnings,

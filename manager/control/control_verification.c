@@ -4,9 +4,12 @@
  * It only records what is wanted; manager/controller/volumes_verification.c carries it out. The
  * response's ID is that of the run.
  */
+#include <inttypes.h>
+
 #include "base/str.h"
 #include "manager/control/control_volumes_impl.h"
 #include "model/swarm/restic_snapshot.h"
+#include "model/swarm/service.h"
 #include "model/swarm/verification.h"
 
 static int verification_node_check(const struct slot_request *x, struct err *e)
@@ -38,9 +41,11 @@ static int verification_build(struct slot_request *x, struct err *e)
 	if (v && v->running)
 		return err_set(e, -EBUSY,
 			       "a verification is in progress; wait for it, or end it with `shoal "
-			       "service move --cancel`");
+			       "service move --cancel %s.%" PRIu64 "`",
+			       x->svc->spec.name, x->d->slot);
 	if (!restic_id_is_valid(snapshot ? snapshot : latest))
-		return err_set(e, -EINVAL, "it has no backup; take one with `shoal backup run`");
+		return err_set(e, -EINVAL, "it has no backup; take one with `shoal backup run %s`",
+			       x->svc->spec.name);
 	if (!v) {
 		v = x->d->verification = xcalloc(1, sizeof *v);
 		v->repository = xstrdup(store_repository(x->c->view)->repository.id);

@@ -170,8 +170,7 @@ static const struct {
 				       false},
 	[PROBLEM_REPOSITORY_KEY_CHANGED] =
 		{"repository-key-changed",
-		 "Delete any damaged file in the repository's directory keys. Then run `shoal "
-		 "backup "
+		 "Delete any damaged file from keys/ in the repository. Then run `shoal backup "
 		 "enable` with the current password. If that no longer opens the repository, run "
 		 "`shoal backup password` with it as the old and the new one.",
 		 false},

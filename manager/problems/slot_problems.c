@@ -352,13 +352,24 @@ static void keys_check(const struct swarm_repository *r, const struct problem_si
 	if (r->keys.fault) {
 		draft.message = message = xasprintf("In the repository, %s.", r->keys.fault);
 		problem_report(sink, &draft, "The backup password may no longer rebuild the swarm");
+	} else if (r->keys.error && !r->state.error && r->keys.superseded.n) {
+		auto_buf ids = BUF_INIT(ERR_MSG_MAX);
+
+		STRS_EACH (id, &r->keys.superseded)
+			(void)buf_addf(&ids, "%s%.8s", ids.len ? ", " : "", id);
+		message =
+			xasprintf("The keys that remain are %s: %s", buf_text(&ids), r->keys.error);
+		draft = (struct problem_draft){.code = PROBLEM_REPOSITORY_FAILING,
+					       .key = "keys",
+					       .message = message,
+					       .advice = "If the server refuses removals, its "
+							 "owner has to delete these keys."};
+		problem_report(sink, &draft, "The keys of an old password were not removed");
 	} else if (r->keys.error && !r->state.error) {
 		draft = (struct problem_draft){.code = PROBLEM_REPOSITORY_FAILING,
 					       .key = "keys",
 					       .message = r->keys.error};
-		problem_report(sink, &draft, "%s",
-			       r->keys.superseded.n ? "The keys of an old password were not removed"
-						    : "The repository's keys were not checked");
+		problem_report(sink, &draft, "The repository's keys were not checked");
 	}
 }
 

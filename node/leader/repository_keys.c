@@ -86,7 +86,7 @@ static void check_on_done(void *arg, int status, struct buf *output, const struc
 		check_end(k, NULL);
 	else if (k->refused)
 		check_end(k, "the server refuses to remove keys, as an append-only one does; its "
-			     "owner has to delete them from the repository's directory keys");
+			     "owner has to delete them from keys/ in the repository");
 	else if (k->damage)
 		check_fault(k, xasprintf("a key file is damaged (%.160s)", k->damage));
 	else if (status == -EKEYREJECTED)

@@ -102,8 +102,8 @@ def test_a_rebuild_runs_an_image_that_only_a_worker_had(swarm, repository, tmp_p
     assert {s["Name"] for s in snapshots(swarm, "m1")} == {"(swarm state)"}
 
     copy, label = copy_of(repository, tmp_path / "copy"), f"Image shop:1 ({image[7:19]})"
-    assert f"{label} is listed as snapshot {snapshot[:8]}" in ok(swarm, "m2", "backup", "rebuild", *copy.flags,
-                                                                 "--dry-run")
+    plan = ok(swarm, "m2", "backup", "rebuild", *copy.flags, "--dry-run")
+    assert f"{label} would be loaded from snapshot {snapshot[:8]}" in plan
     assert image not in [i["Id"] for i in swarm.get("m2", "/images/json")]
     assert f"{label} was loaded from snapshot {snapshot[:8]}" in ok(swarm, "m2", "backup", "rebuild", *copy.flags)
     assert image_id(swarm, "m2", "shop:1") == image

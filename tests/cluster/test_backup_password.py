@@ -99,6 +99,13 @@ def test_a_change_leaves_only_the_new_keys_and_those_of_other_people(swarm, dire
 
 
 @pytest.mark.slow
+def test_the_same_password_is_reported_as_unchanged(swarm, directory):
+    repository, same = Repository(directory).create().enable(swarm), directory / "same"
+    same.write_text(f"{PASSWORD}\n\n")
+    assert "The password is unchanged" in ok(swarm, "m1", *change(repository.password, same))
+
+
+@pytest.mark.slow
 def test_a_refused_change_touches_no_key(swarm, directory):
     new, other = directory / "new", directory / "other"
     assert "backups are not enabled" in fails(swarm, "m1", *change(new, new))
@@ -247,5 +254,5 @@ def test_system_df_counts_the_local_snapshot(swarm, directory, db):
     assert swarm.get("m1", "/nodes/w1/df")["VolumeCopies"] == 1
     assert "VolumeCopies" not in {**swarm.get("m1", "/system/df"), **swarm.get("w1", "/system/df?type=image")}
     assert ok(swarm, "w1", "system", "df").splitlines()[-1].split()[:4] == ["Volume", "Copies", "1", "1"]
-    assert "copies of volumes: 4." in ok(swarm, "w1", "system", "df", "--verbose")
+    assert "Volume Copies: 4." in ok(swarm, "w1", "system", "df", "--verbose")
     assert len(ok(swarm, "w1", "system", "df", "--format={{.Type}}").splitlines()) == 4

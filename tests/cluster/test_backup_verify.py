@@ -78,7 +78,7 @@ class Service:
 def test_a_backup_is_verified_beside_the_running_task(swarm, repository):
     db = Service(swarm, "plain", "--health-cmd=test -d /data", "--health-interval=200ms",
                  f"--label={COMMAND}=grep -x saved /data/value && echo spoiled >/data/value")
-    assert "no snapshot of this slot" in db.fails()
+    assert "no snapshot of plain.1; take one with `shoal backup run plain`" in db.fails()
     snapshot, task = db.back_up(), swarm.tasks("m1", "plain")[0]["ID"]
     db.exec("echo later >/data/value")
     output = db.passes()
@@ -194,7 +194,7 @@ def test_an_added_volume_needs_a_new_snapshot_whose_history_the_user_accepts(swa
     db.update("--mount-add=source=grown_more,target=/more")
     assert "lacks the volume grown_more" in db.fails(f"--snapshot={first}")
     snapshot = wait_for("a new snapshot", lambda: (new := db.slot()["Backup"].get("Snapshot")) != first and new, LONG_S)
-    assert f"--snapshot {snapshot[:8]}" in db.fails()
+    assert f"--snapshot {snapshot[:8]} {db.name}.1`" in db.fails()
     db.passes(f"--snapshot={snapshot[:8]}")
     db.back_up()
     db.passes()
