@@ -47,7 +47,7 @@ static const struct route_parameters {
 	{"ServiceRestore", "dry-run", "slot, snapshot, kept, from, node", false},
 	{"ServiceVerify", "", "slot, snapshot", false},
 	{"SlotList", "", "service", false},
-	{"BackupSnapshotList", "", "service", false},
+	{"BackupSnapshotList", "partial", "service", false},
 	{"BackupEnable", "appendOnly", "", false},
 	{"BackupCheck", "readData", "", false},
 	{"BackupRebuild", "takeOver, dryRun, restoredState",

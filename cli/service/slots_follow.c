@@ -16,6 +16,7 @@
 #include "cli/text.h"
 #include "model/problem/reason.h"
 #include "model/swarm/verification.h"
+#include "model/value/labels.h"
 #include "model/value/volume_kept.h"
 
 /* How long a slot must lack a placed task to count as stuck. */
@@ -371,7 +372,7 @@ static const char *check_describe(const char *check)
 		{VERIFICATION_CHECK_COMMAND, "the verification command has passed"},
 		{VERIFICATION_CHECK_RUNNING,
 		 "the container has kept running, but nothing has checked its data; add a health "
-		 "check or shoal.backup.verify.command"}};
+		 "check or " VERIFY_COMMAND_LABEL}};
 
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
 		if (str_same(check, texts[i][0]))

@@ -61,7 +61,7 @@ struct rebuild_image {
 };
 
 struct rebuild_report {
-	/* These two are NULL if the swarm had been rebuilt already. */
+	/* After an earlier rebuild these two are NULL, but ?restoredState asks for the first. */
 	struct restic_snapshot *state;
 	struct recovery_report *swarm;
 	LIST_OF(struct rebuild_slot) slots;

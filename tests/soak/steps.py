@@ -6,6 +6,7 @@ from soaklib import STEPS  # noqa: F401
 UNUSED = {
     "it restarts every daemon, which would hide leaks": ("node upgrade",),
     "it starts another swarm": ("rebuilding a swarm from its backups",),
+    "it sends the same orders as a restore, which has a step": ("staging copies",),
     "it changes the profiles of the whole host": ("AppArmor",),
     "only clients implement it": ("SSH", "contexts", "alerting rules", "a Grafana dashboard"),
     "only HAProxy implements it": ("WebSocket and gRPC", "trusted CDNs"),

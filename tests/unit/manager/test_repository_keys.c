@@ -139,7 +139,10 @@ static void a_rebuild_keeps_the_superseded_keys(void **state)
 
 static void an_older_manager_prevents_a_change_and_gets_no_records(void **state)
 {
+	store_free(store); /* the setup has raised its feature level */
+	store = with_cluster();
 	manager_level_set(FEATURE_BACKUP_KEYS - 1);
+	assert_int_equal(ENABLE("first", 1), 0);
 	assert_int_equal(CHANGE(1, 2, NULL), -EINVAL);
 	assert_int_equal(request(CONTROL_REPOSITORY_SET, "first", 0, 2, "aaaaaaaa"), 0);
 	record(NULL, "gone", NULL);
