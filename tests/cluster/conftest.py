@@ -6,6 +6,7 @@ shoald the test is skipped.
 import os
 
 import pytest
+import spoiledlib
 from faultlib import cluster_maker
 from waiting import wait_for
 
@@ -76,3 +77,9 @@ def mended(swarm):
     wait_for("no services", emptied, 60)
     wait_for("no tasks", lambda: not swarm.get(via, "/tasks"), 60, show=lambda: swarm.get(via, "/tasks"))
     wait_for("all nodes are ready", lambda: all(n["Status"]["State"] == "ready" for n in swarm.get(via, "/nodes")), 60)
+
+
+@pytest.fixture(scope="module")
+def spoiled_sites(make_shared_cluster, tmp_path_factory):
+    with spoiledlib.running_sites(make_shared_cluster, tmp_path_factory) as sites:
+        yield sites

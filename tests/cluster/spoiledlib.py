@@ -3,7 +3,8 @@ Ways to spoil a recovery. After each, either a recovery gives the newest data th
 a problem by the next scheduled check or verification.
 
 m1 is the swarm, and m2 the new server of a rebuild. Each row begins with a new order in the database, a backup of it,
-and no problem. It also names its outcome, so that an unrelated problem cannot make it pass.
+and no problem. It also names its outcome, so that an unrelated problem cannot make it pass. The files
+test_spoiled_*.py share the rows, so that none of them takes long.
 """
 
 import contextlib
@@ -22,8 +23,7 @@ from swarmlib import BIN
 from trafficlib import HUB, dial, host
 from waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.timers("backup-check=1s,restic-stall=15s,verification=100ms")]
-
+TIMERS = "backup-check=1s,restic-stall=15s,verification=100ms"
 REGISTRY_PORT = 5000
 SCHEDULE = "shoal.backup.verify"
 NUMBERS = itertools.count(1)
@@ -413,12 +413,19 @@ TABLE = [
     (empty_the_directory, (), UNVERIFIED, "rest-0.14"),
     (lose_the_image_in_its_registry, (), UNVERIFIED, ""),
 ]
-ROWS = [pytest.param(site, spoil, arguments, outcome, id="-".join([site, spoil.__name__, *arguments]).replace(" ", "_"))
-        for site in SITES for spoil, arguments, outcome, others in TABLE if site in ("rest", *others.split())]
 
 
-@pytest.fixture(scope="module")
-def sites(make_shared_cluster, tmp_path_factory):
+def rows(names, spoils=None):
+    """Returns a mark that runs a test for the rows of these sites, and optionally only for these ways to spoil."""
+    return pytest.mark.parametrize("row", [
+        pytest.param((site, spoil, arguments, outcome),
+                     id="-".join([site, spoil.__name__, *arguments]).replace(" ", "_"))
+        for site in names for spoil, arguments, outcome, others in TABLE
+        if site in ("rest", *others.split()) and (spoils is None or spoil in spoils)])
+
+
+@contextlib.contextmanager
+def running_sites(make_shared_cluster, tmp_path_factory):
     """Returns a function that returns a site by its name. Only one runs at a time."""
     def get(name):
         if name not in current:
@@ -438,8 +445,7 @@ def sites(make_shared_cluster, tmp_path_factory):
         yield types.SimpleNamespace(get=get, discard=stack.close)
 
 
-@pytest.mark.parametrize("name, spoil, arguments, outcome", ROWS)
-def test_a_recovery_gives_the_newest_data_or_a_problem_is_open(sites, name, spoil, arguments, outcome):
+def check_row(sites, name, spoil, arguments, outcome):
     site = sites.get(name)
     try:
         site.make_healthy()
