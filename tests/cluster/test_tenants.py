@@ -201,6 +201,14 @@ def snapshot_of(b):
     return b.swarm.get("m1", f"/slots?service={name}")[0]["Backup"]["Snapshot"]
 
 
+def verifies_slot(a, b):
+    """The service has no snapshot, so its owner gets as far as the advice to take one."""
+    snapshot_of(b)
+    answer = a.ask("POST", f"/services/{b.id('services', 'web')}/verify?slot=1")
+    assert answer.status == 404, answer.body
+    return b.web in answer.body or "snapshot" in answer.body
+
+
 def operation_end(a):
     return wait_for("the end of the restore", lambda: a.swarm.get("m1", f"/slots?service={a.stack}_kept")[0][
         "Operation"]["Phase"] == "succeeded", 60)
@@ -385,7 +393,7 @@ BLOCKED = {
     "data: move a slot": lambda a, b: slot_request(a, b, "move"),
     "data: fail a slot over": lambda a, b: slot_request(a, b, "failover"),
     "data: back a slot up": lambda a, b: slot_request(a, b, "backup"),
-    "data: verify a slot": lambda a, b: slot_request(a, b, "verify"),
+    "data: verify a slot": verifies_slot,
     "data: cancel an operation": lambda a, b: slot_request(a, b, "cancel"),
     "git: follow a branch": lambda a, b: follows(a, b.stack),
     "git: send a secret to a server": lambda a, b: follows(a, a.stack, Credential=f"{b.stack}_key"),
