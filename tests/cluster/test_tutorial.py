@@ -162,8 +162,10 @@ def lose_everything(swarm, admin, ca):
     admin.log_in("m5")
     admin.follow("node add")
     assert LATER_ENTRY in entries(admin)
+    early_start = ("tasks-failing", "guestbook_web", "warning")  # as the guide says
     wait_for("only the standby copy is missing",
-             lambda: [p["Code"] for p in problems(swarm, "m5")] == ["standby-missing"], 120,
+             lambda: [p["Code"] for p in problems(swarm, "m5")
+                      if (p["Code"], p.get("Name"), p["Severity"]) != early_start] == ["standby-missing"], 120,
              show=lambda: problems(swarm, "m5"))
 
 
