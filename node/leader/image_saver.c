@@ -149,7 +149,7 @@ bool image_saver_step(struct image_saver *s)
 
 	world_timer_stop(manager_world(s->manager), &s->timer);
 	if (s->attempt && (!r || !str_same(r->repository.id, s->attempt->repository)))
-		attempt_drop(s->attempt);
+		attempt_drop(TAKE_PTR(s->attempt));
 	if (s->attempt && !s->attempt->run) {
 		if (!s->attempt->call)
 			attempt_record(s->attempt);
