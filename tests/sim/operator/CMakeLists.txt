@@ -35,6 +35,7 @@ shoal_sim_seeds(sim/operator 1200 60 shoal-sim-operator)
 shoal_sim_seeds(sim/operator-backups 60 12 shoal-sim-operator --backups)
 # In this history, a slot is bound to empty volumes before their creation times are known.
 add_test(NAME sim/operator-backups-bound COMMAND shoal-sim-operator --backups --seeds 1307)
+set_tests_properties(sim/operator-backups-bound PROPERTIES TIMEOUT 600)
 add_test(NAME sim/operator-replay COMMAND shoal-sim-operator --seeds 1..10 --twice)
 set_tests_properties(sim/operator-replay PROPERTIES TIMEOUT 600)
 
