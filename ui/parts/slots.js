@@ -59,7 +59,7 @@ function verificationCell({Backup, Verification : v, NextVerificationAt})
 	if (!v && !Backup)
 		return note("None");
 	return [
-		last ? h("div", null, ago(last.VerifiedAt)) : note("Never"),
+		last ? h("div", null, ago(last.VerifiedAt)) : note("Not verified"),
 		last && note(`A recovery takes ${
 				duration(
 					Math.max(1000, (last.RestoreDuration + last.StartDuration) /
