@@ -66,7 +66,7 @@ VARYING = [
     (r"\b\d+\.\d+\.\d+\.\d+\b", "ADDRESS"),
     (r"\b\d+\.\d+\.\d+\b", "VERSION"),
     (r"\b(has|needs|up to) [\d.]+[kMGT]?B\b", r"\1 SIZE"),
-    (r"(less than a|about a|\d+) (second|minute)s? ago", "AGO"),
+    (r"([Ll]ess than a|[Aa]bout a|\d+) (second|minute)s? ago", "AGO"),
     (r"running \d+ hub \S+", "running PID hub SOCKET"),
     (r"\b(Leader|Reachable)\b", "MANAGER"),  # any manager may win an election
     (r":latest [mw]\d ", ":latest NODE "),
