@@ -8,6 +8,7 @@ if a node is declared down. --agents and --tasks choose other sizes.
 import re
 import sys
 import time
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -20,6 +21,7 @@ LEAST_SERVICES = 10
 CALL_S = 120
 HEARTBEAT_NS = 5 * 10**9
 SETTLE_S, BRIEF_SETTLE_S = 32, 0  # a new leader declares a node down after six heartbeats of 5 s
+SHOWN_ALIKE, SHOWN_LINES = 3, 60  # of one manager's log, after a failure
 
 FIGURES.update({
     "million_joined": ("ms", max),
@@ -130,6 +132,36 @@ def longest_turn_ms(logs: str) -> float:
     return float(max(map(int, re.findall(r"busy for (\d+) ms at a stretch", logs)), default=TURN_MS))
 
 
+def logs_since(hosts: Any, offsets: list[int]) -> list[str]:
+    return [node.log.read_bytes()[offset:].decode(errors="replace") for node, offset in zip(hosts.nodes, offsets)]
+
+
+def excerpt(log: str) -> list[str]:
+    """Returns the last lines. Of those that differ only in IDs and numbers, it keeps the first few and the last."""
+    lines = log.splitlines()
+    patterns = [re.sub(r"\w*\d\w*|\w{25}", "", line) for line in lines]
+    totals, seen = Counter(patterns), Counter[str]()
+    kept = []
+    for line, pattern in zip(lines, patterns):
+        seen[pattern] += 1
+        if seen[pattern] <= SHOWN_ALIKE:
+            kept.append(line)
+        elif seen[pattern] == totals[pattern]:
+            kept.append(f"{line} (the last of {totals[pattern]} such lines)")
+    return kept[-SHOWN_LINES:]
+
+
+def show_logs(hosts: Any, offsets: list[int]) -> None:
+    """Prints what the managers logged during a failed run, because their logs are deleted with the hosts."""
+    for node, log in zip(hosts.nodes, logs_since(hosts, offsets)):
+        print(f"bench: the log of {node.name}:", *excerpt(log), sep="\n  ", file=sys.stderr, flush=True)
+
+
+def check_none_down(logs: str) -> None:
+    if down := re.findall(r"node \S+ (?:\(sim-\d+\) is down|is down: its host).*", logs):
+        raise RuntimeError(f"{len(down)} nodes were wrongly declared down, such as: {down[0]}")
+
+
 def reset(api: Any) -> None:
     """Undoes the short heartbeat that an earlier measure may have left in this swarm."""
     swarm = api.ask("GET", "/swarm")
@@ -151,13 +183,15 @@ def run(target: Any) -> dict[str, float]:
         figures |= progress(created)
         figures |= progress(fail_over(target, wait_leader(hosts), crowd))
         figures |= progress(remove(hosts.api(wait_leader(hosts), CALL_S), crowd, made))
-        logs = "".join(node.log.read_bytes()[offset:].decode() for node, offset in zip(hosts.nodes, offsets))
+        logs = "".join(logs_since(hosts, offsets))
+        check_none_down(logs)
+    except Exception:
+        show_logs(hosts, offsets)
+        raise
     finally:
         crowd.close()
     peak = max(memory_mb(node, "VmHWM") for node in hosts.nodes)
     alone_again(hosts.api(wait_leader(hosts), CALL_S))  # later measures use the same swarm
-    if down := re.findall(r"node \S+ (?:\(sim-\d+\) is down|is down: its host).*", logs):
-        raise RuntimeError(f"{len(down)} nodes were wrongly declared down, such as: {down[0]}")
     return figures | {"million_managers_peak": peak, "million_longest_turn": longest_turn_ms(logs)}
 
 
