@@ -18,8 +18,6 @@ foreach(target bench_services bench_containers bench_lists)
 	target_sources(${target} PRIVATE engine_socket.c)
 endforeach()
 target_sources(bench_agents PRIVATE sim_agent.c)
-# bench_control uses the fixture in tests/unit/whole, which needs cmocka.
-target_link_libraries(bench_control PRIVATE PkgConfig::CMOCKA)
 target_link_libraries(bench_pull_limit PRIVATE PkgConfig::CURL PkgConfig::ISAL)
 # These must run in any container or VM, so they are linked statically, which rules out sanitizers.
 foreach(target web_task web_client)

@@ -103,7 +103,7 @@ def volume_backup(target: Any) -> Iterator[dict[str, float]]:
 
 
 MEASURES["volume_backup"] = Measure(volume_backup, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
-                                    on_request=True)
+                                    on_request=True, warm_up=False)
 
 
 FIGURES.update({name: ("ms", statistics.median)

@@ -20,11 +20,11 @@ import time
 from pathlib import Path
 
 from engines import Api, wait_until
-from measures import FIGURES, measure, since_ms, status_kb
+from measures import FIGURES, measure, since_ms
 
 SOURCE, SINK = "127.0.0.1:5000", "127.0.0.1:5001"  # registries to pull from and to push to
 # Layers, bytes of each, gzip's level
-SHAPES = {"big": (8, 37_500_000, 6), "many": (40, 250_000, 6), "huge": (8, 125_000_000, 1)}
+SHAPES = {"big": (8, 37_500_000, 6), "many": (40, 250_000, 6)}
 SENT, TAKEN = 32 << 10, 1 << 20  # bytes at a time; docker's client sends such chunks
 STORES = ("layers", "overlay2", "image")  # where the engines have layers, below their data roots
 BRIEF = 20_000  # bytes of a layer, where only a look is wanted
@@ -36,7 +36,6 @@ TIMES = ("pull_300mb", "pull_again", "pull_40_layers", "pull_limit", "load_300mb
 SIZES = ("disk_pulled", "disk_loaded", "pushed_loaded")
 FIGURES.update({name: ("ms", statistics.median) for name in TIMES})
 FIGURES.update({name: ("MB", statistics.median) for name in SIZES})
-FIGURES.update({name: ("MB", max) for name in ("pull_1gb_memory_before", "pull_1gb_memory")})
 
 
 def source_files():
@@ -222,21 +221,6 @@ class Steps:
     def remove(self, image):
         found = self.api.ask("GET", f"/images/{image.name}/json")
         self.api.ask("DELETE", f"/images/{found['Id']}?force=1")
-
-
-@measure(hosts=1, rounds=2)
-def pull_memory(target):
-    """the daemon's resident memory before pulls of 1 GB, and the most during them"""
-    huge, steps = Image("huge", target.brief), Steps(target)
-    pid = int((target.hosts.nodes[0].dir / "shoald.pid").read_text())
-    with registry(target, SOURCE, huge):
-        Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")  # forgets the peak
-        before = status_kb(pid, "status", "VmRSS")
-        while True:
-            steps.pull(huge)
-            steps.remove(huge)
-            yield {"pull_1gb_memory_before": before / 1000,
-                   "pull_1gb_memory": status_kb(pid, "status", "VmHWM") / 1000}
 
 
 @measure(hosts=1, rounds=5)

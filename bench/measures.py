@@ -27,12 +27,13 @@ class Measure:
     How a measure is taken: `hosts` managers of its own (0: a socket of the API is enough), `alone`
     where the peer has nothing of the kind. `workers` says for the sizes how many join the managers.
     `balanced`: it sends traffic through a balancer, which dockerd has only with IPVS.
-    `on_request`: it takes so long that it runs only when it is named.
+    `on_request`: it takes so long that it runs only when it is named. `warm_up`: a first round is not counted.
     """
 
-    def __init__(self, function, hosts, rounds, alone, workers, balanced, on_request=False):
+    def __init__(self, function, hosts, rounds, alone, workers, balanced, on_request=False, warm_up=True):
         self.function, self.hosts, self.rounds, self.alone = function, hosts, rounds, alone
         self.workers, self.balanced, self.on_request = workers, balanced, on_request
+        self.warm_up = warm_up
         self.help = function.__doc__
 
 

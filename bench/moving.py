@@ -1,23 +1,20 @@
 """
-The downtime of `shoal service move`, and what a standby copy costs a database.
+The downtime of `shoal service move`.
 
 Both nodes share this machine's processors and disk, and the link between them is as fast as those.
 """
 
-import contextlib
-import importlib
+import filecmp
 import os
 import random
-import re
 import statistics
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from engines import TOP, Hosts, wait_until
+from engines import wait_until
 from measures import FIGURES, MEASURES, NAMES, POLL_S, Measure, since_ms
 
 PAGE, PATIENCE_S = 8192, 1800
@@ -29,8 +26,6 @@ LINGER = "trap 'while [ -e /data/linger ]; do sleep 0.005; done; exit' TERM; sle
 for change in FILES:
     FIGURES.update({f"move_{change}{suffix}": (unit, statistics.median)
                     for suffix, unit in (("", "ms"), ("_export", "ms"), ("_to_export", "ratio"))})
-FIGURES.update({"standby_tps": ("1/s", statistics.median), "standby_tps_without": ("1/s", statistics.median),
-                "standby_to_without": ("ratio", statistics.median)})
 
 
 def sticky_service(api: Any, image: str, command: list[str], target: str) -> tuple[str, Any]:
@@ -48,9 +43,6 @@ def running_task(api: Any, service: str) -> Any:
 
 def slot_part(api: Any, service: str, part: str) -> Any:
     return (api.ask("GET", f"/slots?service={service}") or [{}])[0].get(part) or {}
-
-
-# Moves
 
 
 def change_files(files: list[Path], kind: str) -> None:
@@ -109,7 +101,10 @@ def move_figures(target: Any, kind: str) -> dict[str, float]:
     time.sleep(0 if target.brief else SETTLE_S)
     exported = export_ms(target, service, source.name, other)
     moved = move_ms(api, service, task, other.name, files, kind)
-    wait_until("the old volume is set aside", lambda: not files[0].exists())
+    stale = wait_until("the old volume is set aside", lambda: list(source.dir.glob(f"data/volumes/{service}.stale-*")))
+    for path in files:
+        if not filecmp.cmp(stale[0] / "_data" / path.name, other.dir / path.relative_to(source.dir), shallow=False):
+            raise RuntimeError(f"the move has changed {path}")
     api.remove(service)
     for node in map(hosts.api, hosts.nodes):
         for volume in node.ask("GET", "/volumes")["Volumes"]:
@@ -124,77 +119,5 @@ def move(target: Any) -> Iterator[dict[str, float]]:
         yield {name: value for kind in FILES for name, value in move_figures(target, kind).items()}
 
 
-# Standby copies
-
-
-def set_interval(api: Any, service: str, interval: str | None) -> None:
-    now = api.ask("GET", f"/services/{service}")
-    now["Spec"]["Labels"] = {"shoal.placement.sticky": "true", **({"shoal.standby": interval} if interval else {})}
-    api.ask("POST", f"/services/{service}/update?version={now['Version']['Index']}", now["Spec"])
-
-
-def wait_update(api: Any, service: str) -> None:
-    taken = slot_part(api, service, "Standby").get("TakenAt")
-    wait_until("a new standby copy", lambda: slot_part(api, service, "Standby").get("TakenAt") not in (None, taken),
-               0.1, PATIENCE_S)
-
-
-@contextlib.contextmanager
-def xfs_hosts(target: Any) -> Iterator[Any]:
-    """Two nodes whose volumes are on XFS. The loop devices go with the nodes' mount namespaces."""
-    hosts = Hosts(1, target.daemon, "--workers=1")
-    try:
-        for node in hosts.nodes:
-            image = hosts.base / f"{node.name}.xfs"
-            subprocess.run(["truncate", "-s", f"{4 * target.sizes.megabytes + 4000}M", image], check=True)
-            subprocess.run(["mkfs.xfs", "-q", image], check=True)
-            hosts.tool("stop", node.name)
-            hosts.tool("in", node.name, "mount", "-o", "loop", str(image), str(node.dir / "data/volumes"))
-            hosts.tool("start", node.name)
-        yield hosts
-    finally:
-        hosts.down()
-
-
-def standby(target: Any) -> Iterator[dict[str, float]]:
-    """pgbench with a standby copy every minute on XFS, and without"""
-    sys.path.append(str(TOP / "tests"))
-    outside = importlib.import_module("outside")
-    program = outside.debian_program("postgresql", "/usr/lib/postgresql/*/bin/pgbench")
-    interval_s = 1 if target.brief else 60
-    with xfs_hosts(target) as hosts:
-        api, archive = hosts.api(), outside.postgres_archive(hosts.base / "postgres.tar")
-        api.ask("POST", "/images/create?fromSrc=-&repo=postgres&tag=bench", archive.read_bytes(), "application/x-tar")
-        service, task = sticky_service(api, "postgres:bench", ["/start"], "/var/lib/postgresql/data")
-        sockets = f"/proc/{task['Status']['ContainerStatus']['PID']}/root/var/run/postgresql"
-        pgbench = [program, "--host", sockets, "--username=postgres"]
-
-        def tps() -> float:
-            said = subprocess.check_output([*pgbench, "--client=4", f"--time={2 * interval_s}", "postgres"],
-                                           text=True, stderr=subprocess.STDOUT)
-            return float(re.findall(r"tps = ([\d.]+)", said)[0])
-
-        scale = f"--scale={max(1, target.sizes.megabytes // 100)}"
-        wait_until("the database is ready",
-                   lambda: not subprocess.call([program.with_name("pg_isready"), "--quiet", *pgbench[1:]]), 0.2)
-        subprocess.run([*pgbench, "--initialize", "--quiet", scale, "postgres"], capture_output=True, check=True)
-        while True:
-            os.sync()
-            without = tps()
-            set_interval(api, service, "1s")
-            for _ in range(3):  # the first two updates copy everything
-                wait_update(api, service)
-            set_interval(api, service, f"{interval_s}s")
-            os.sync()
-            copied = tps()
-            if error := slot_part(api, service, "Standby").get("Error"):
-                raise RuntimeError(error)
-            set_interval(api, service, None)
-            wait_until("the copy is deleted", lambda: not api.ask("GET", "/slots") or not any(
-                slot_part(api, service, part) for part in ("Standby", "Leftovers")))
-            yield {"standby_tps": copied, "standby_tps_without": without, "standby_to_without": copied / without}
-
-
-MEASURES["move"] = Measure(move, hosts=1, rounds=3, alone=True, workers=lambda _: 1, balanced=False, on_request=True)
-MEASURES["standby"] = Measure(standby, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
-                              on_request=True)
+MEASURES["move"] = Measure(move, hosts=1, rounds=3, alone=True, workers=lambda _: 1, balanced=False, on_request=True,
+                           warm_up=False)

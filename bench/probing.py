@@ -1,5 +1,5 @@
 """
-The cost of HTTP probes, how fast an unready task leaves the load balancers, and the share of a weighted canary.
+How fast an unready task leaves the load balancers, and the share of a weighted canary.
 """
 
 import statistics
@@ -10,48 +10,18 @@ from pathlib import Path
 from typing import Any
 
 import engines
-from measures import FIGURES, create_running, measure
+from measures import FIGURES, measure
 from traffic import PORT, PUBLISHED, Overlay, Way, ask, on, publishing, wait_open
 
-TASKS, TASKS_BRIEF = 1000, 5
 CONNECTIONS, CONNECTIONS_BRIEF = 10_000, 200
-INTERVAL_S, INTERVAL_BRIEF_S = 10, 1
 NS_PER_S = 10**9
 
 FIGURES.update({
-    "probes_cpu": ("percent", statistics.median),
-    "probes_cpu_without": ("percent", statistics.median),
     "unready_withdrawn": ("ms", statistics.median),
     "unready_withdrawn_max": ("ms", max),
     "canary_vip": ("percent", statistics.median),
     "canary_port": ("percent", statistics.median),
 })
-
-
-def probes(target: Any) -> Iterator[dict[str, float]]:
-    """the CPU use of a daemon with 1,000 tasks, with and without an HTTP probe for each every 10 s"""
-    def percent() -> float:
-        before = time.clock_gettime(clock)
-        time.sleep(2 * interval)
-        return 100 * (time.clock_gettime(clock) - before) / (2 * interval)
-
-    hosts = engines.Hosts(1, target.daemon, "--workers=0")
-    try:
-        pid, api = hosts.nodes[0].daemon()[0], hosts.api()
-        clock = ~pid << 3 | 2  # the CPU time of all its threads, as in clock_getcpuclockid(3)
-        tasks, interval = (TASKS_BRIEF, INTERVAL_BRIEF_S) if target.brief else (TASKS, INTERVAL_S)
-        program = str((target.build / "bench/web_task").resolve())
-        container = {"Command": ["/web_task"], "Healthcheck": {"Interval": interval * NS_PER_S},
-                     "Mounts": [{"Type": "bind", "Source": program, "Target": "/web_task"}]}
-        plain = create_running(api, api.image(), tasks, container)
-        time.sleep(interval)
-        without = percent()
-        api.remove(plain)
-        create_running(api, api.image(), tasks, {**container, "Labels": {"shoal.ready.http": str(PORT)}})
-        while True:
-            yield {"probes_cpu": percent(), "probes_cpu_without": without}
-    finally:
-        hosts.down()
 
 
 def ways_to(overlay: Any, service: Any, port: int) -> list[Any]:
@@ -119,6 +89,5 @@ def canary(target: Any) -> Iterator[dict[str, float]]:
             yield figures
 
 
-measure(hosts=1, rounds=3, alone=True, on_request=True)(probes)
 measure(hosts=1, rounds=20, alone=True, workers=lambda _: 2)(unready)
 measure(hosts=1, rounds=1, alone=True, workers=lambda _: 2)(canary)

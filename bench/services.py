@@ -7,7 +7,7 @@ import statistics
 import time
 
 from engines import wait_until
-from measures import (FIGURES, NAMES, POLL_MANY_S, POLL_S, create_running, measure, since_ms, wait_leader)
+from measures import (FIGURES, NAMES, POLL_MANY_S, POLL_S, create_running, measure, since_ms)
 
 FEW, MANY = 10, 100
 AT_ONCE = {"StopSignal": "SIGKILL"}
@@ -19,7 +19,6 @@ FIGURES.update({
     "scale_down": ("ms", statistics.median),
     "remove_100": ("ms", statistics.median),
     "replacement": ("ms", statistics.median),
-    "services_replicated": ("services/s", statistics.median),
     "services_list": ("ms", statistics.median),
     "tasks_list": ("ms", statistics.median),
 })
@@ -93,15 +92,6 @@ def replacement(target):
             yield {"replacement": since_ms(start)}
     finally:
         api.remove(made)
-
-
-@measure(hosts=3, rounds=7)
-def replicated(target):
-    """services without tasks, created by 16 clients at the leader of three managers (bench_services)"""
-    target.api = target.hosts.api(wait_leader(target.hosts))
-    while True:
-        (_, rate, _), = target.program("bench_services", "0.5" if target.brief else "3", "16")
-        yield {"services_replicated": rate}
 
 
 @measure(hosts=0, rounds=1)

@@ -1,8 +1,8 @@
 """
-The pause of a snapshot under pgbench, and what it costs to get reflinks from an XFS image.
+What snapshots cost PostgreSQL under pgbench: their pause, and the rate with a standby copy.
 
-One database has its volume on the file system of /var/tmp, which is usually ext4. The other has it in a preallocated
-XFS image on that file system, on a loop device with direct I/O.
+The volume is on the file system of /var/tmp, which is usually ext4, or in a preallocated XFS image there, on a loop
+device with direct I/O. The standby's node shares this host's CPUs and disk.
 """
 
 import contextlib
@@ -18,17 +18,16 @@ from typing import Any
 
 from engines import TOP, Hosts, wait_until
 from measures import FIGURES, MEASURES, Measure
-from moving import PATIENCE_S, sticky_service, wait_update
+from moving import PATIENCE_S, slot_part, sticky_service
 
 SCALE_MB = 15  # what each unit of pgbench's scale adds to the database
 SNAPSHOTS = 3
 # It mounts the volume, so it is frozen with the database. It prints how long each sleep of 5 ms took, in 10 ms.
 TICKER = "b=; while read t _ </proc/uptime; do t=${t/./}; echo $((t - ${b:-t})); b=$t; usleep 5000; done"
 
-for place in ("plain", "image"):
-    FIGURES[f"snapshot_pause_{place}"] = ("ms", statistics.median)
-    FIGURES[f"snapshot_tps_{place}"] = ("1/s", statistics.median)
-FIGURES["snapshot_tps_image_to_plain"] = ("ratio", statistics.median)
+FIGURES.update({name: ("ms", statistics.median) for name in ("snapshot_pause", "snapshot_pause_plain")})
+FIGURES.update({"standby_tps": ("1/s", statistics.median), "standby_tps_without": ("1/s", statistics.median),
+                "standby_to_without": ("ratio", statistics.median)})
 
 
 class Database:
@@ -37,7 +36,7 @@ class Database:
     def __init__(self, target: Any, hosts: Any) -> None:
         sys.path.append(str(TOP / "tests"))
         outside = importlib.import_module("outside")
-        self.api, self.image, self.seconds = hosts.api(), target.image, 1 if target.brief else 30
+        self.api, self.image = hosts.api(), target.image
         self.api.ask("POST", "/images/create?fromSrc=-&repo=postgres&tag=bench",
                      outside.postgres_archive(hosts.base / "postgres.tar").read_bytes(), "application/x-tar")
         self.set_worker("pause")
@@ -61,19 +60,28 @@ class Database:
         self.api.ask("POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}",
                      {**node["Spec"], "Availability": availability})
 
-    def set_interval(self, interval: str) -> None:
+    def set_interval(self, interval: str | None) -> None:
         now = self.api.ask("GET", f"/services/{self.service}")
-        now["Spec"]["Labels"].update({"shoal.standby": interval, "shoal.snapshot.max-pause": "10m"})
+        now["Spec"]["Labels"] = {"shoal.placement.sticky": "true", "shoal.snapshot.max-pause": "10m",
+                                 **({"shoal.standby": interval} if interval else {})}
         self.api.ask("POST", f"/services/{self.service}/update?version={now['Version']['Index']}", now["Spec"])
 
-    def tps(self) -> float:
+    def copied_at(self) -> Any:
+        return slot_part(self.api, self.service, "Standby").get("TakenAt")
+
+    def wait_updates(self, count: int) -> None:
+        for _ in range(count):
+            taken = self.copied_at()
+            wait_until("a new standby copy", lambda: self.copied_at() not in (None, taken), 0.1, PATIENCE_S)
+
+    def tps(self, seconds: int) -> float:
         os.sync()
-        return float(re.findall(r"tps = ([\d.]+)", self.run("--client=4", f"--time={self.seconds}"))[0])
+        return float(re.findall(r"tps = ([\d.]+)", self.run("--client=4", f"--time={seconds}"))[0])
 
     def pause_ms(self) -> float:
         """Returns the longest time for which the ticker stood still during some snapshots."""
         self.set_interval("1s")
-        wait_update(self.api, self.service)
+        self.wait_updates(1)
         ticker = self.api.ask("POST", "/containers/create", {
             "Image": self.image, "Cmd": ["sh", "-c", TICKER], "Tty": True,
             "HostConfig": {"Binds": [f"{self.service}:/data"], "NetworkMode": "none"}})["Id"]
@@ -81,8 +89,7 @@ class Database:
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
             try:
                 self.api.ask("POST", f"/containers/{ticker}/start")
-                for _ in range(SNAPSHOTS):
-                    wait_update(self.api, self.service)
+                self.wait_updates(SNAPSHOTS)
                 if load.poll() is not None:
                     raise RuntimeError("pgbench ended before the snapshots")
             finally:
@@ -105,22 +112,55 @@ def image_mount(hosts: Any, megabytes: int) -> None:
     hosts.tool("start", node.name)
 
 
+@contextlib.contextmanager
+def database_on(target: Any, reflinks: bool) -> Iterator[Database]:
+    hosts = Hosts(1, target.daemon, "--workers=1")
+    try:
+        if reflinks:
+            image_mount(hosts, 3 * target.sizes.megabytes + 800)
+        yield Database(target, hosts)
+    finally:
+        hosts.down()
+
+
 def snapshot(target: Any) -> Iterator[dict[str, float]]:
-    """the pause of a snapshot and pgbench's rate, on the host's file system and in an XFS image"""
-    with contextlib.ExitStack() as ends:
-        databases = {}
-        for name in ("plain", "image"):
-            hosts = Hosts(1, target.daemon, "--workers=1")
-            ends.callback(hosts.down)
-            if name == "image":
-                image_mount(hosts, 3 * target.sizes.megabytes + 800)
-            databases[name] = Database(target, hosts)
+    """the pause of a snapshot under pgbench, with reflinks"""
+    with database_on(target, reflinks=True) as database:
         while True:
-            rates = {name: database.tps() for name, database in databases.items()}
-            yield {**{f"snapshot_tps_{name}": rate for name, rate in rates.items()},
-                   **{f"snapshot_pause_{name}": database.pause_ms() for name, database in databases.items()},
-                   "snapshot_tps_image_to_plain": rates["image"] / rates["plain"]}
+            yield {"snapshot_pause": database.pause_ms()}
 
 
-MEASURES["snapshot"] = Measure(snapshot, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
-                               on_request=True)
+def snapshot_plain(target: Any) -> Iterator[dict[str, float]]:
+    """the same on the host's file system"""
+    with database_on(target, reflinks=False) as database:
+        while True:
+            yield {"snapshot_pause_plain": database.pause_ms()}
+
+
+def standby_figures(database: Database, interval_s: int) -> dict[str, float]:
+    without = database.tps(2 * interval_s)
+    database.set_interval("1s")
+    database.wait_updates(2)  # each of these copies everything
+    database.set_interval(f"{interval_s}s")
+    taken = database.copied_at()
+    copied = database.tps(2 * interval_s)
+    if error := slot_part(database.api, database.service, "Standby").get("Error"):
+        raise RuntimeError(error)
+    if interval_s > 1 and database.copied_at() == taken:
+        raise RuntimeError("the standby was not updated while pgbench ran")
+    return {"standby_tps": copied, "standby_tps_without": without, "standby_to_without": copied / without}
+
+
+def standby(target: Any) -> Iterator[dict[str, float]]:
+    """pgbench with a standby copy every minute, with reflinks, and without a standby"""
+    with database_on(target, reflinks=True) as database:
+        while True:
+            yield standby_figures(database, 1 if target.brief else 60)
+            database.set_interval(None)
+            wait_until("the copy is deleted", lambda: not any(
+                slot_part(database.api, database.service, part) for part in ("Standby", "Leftovers")), 0.1, PATIENCE_S)
+
+
+for function in snapshot, snapshot_plain, standby:
+    MEASURES[function.__name__] = Measure(function, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
+                                          on_request=True, warm_up=False)

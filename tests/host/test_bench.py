@@ -64,10 +64,10 @@ def test_every_figure_is_printed():
     assert figures.keys() == FIGURES.keys() - UNDER_WRK - left_out
     for name, (value, unit) in figures.items():
         # No task restarts, and at these sizes a difference of two memory readings may have any sign.
-        may_be_0 = name.startswith(("network_memory", "rotation_tasks_restarted", "build_memory_growth"))
+        may_be_0 = name.startswith(("rotation_tasks_restarted", "build_memory_growth"))
         may_be_0 |= name.startswith("proxy_") and name.endswith("_failed")
         may_be_0 |= name.startswith("idle_") and name.endswith(("_disk", "_network"))
-        may_be_0 |= name in ("starved_failed", "starved_elections", "stack_unchanged_writes")
+        may_be_0 |= name == "stack_unchanged_writes"
         assert (value > 0 or may_be_0) and unit == FIGURES[name][0], name
     assert figures["service_create"] < figures["service_running"]
     assert figures["failover_write"] < figures["failover_running"]
