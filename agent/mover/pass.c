@@ -12,7 +12,7 @@
 #include "base/timers.h"
 
 #define CHUNK (128u << 10) /* bytes of a frame */
-#define MESSAGE_LEN 16
+#define MESSAGE_LEN 16     /* without the optional flags */
 #define TICK_MS 1000
 
 /* rsync's exit statuses. */
@@ -32,6 +32,7 @@ void pass_release(struct pass *p)
 {
 	if (--p->holds)
 		return;
+	fd_close_at(&p->tool_fd); /* a thread may have used it until now */
 	buf_done(&p->changed);
 	cancel_done(&p->cancel);
 	free(p->cause);
@@ -55,7 +56,6 @@ void pass_end(struct pass *p, const struct err *why)
 	if (p->tool)
 		tool_kill(p->tool);
 	cancel_signal(&p->cancel);
-	fd_close_at(&p->tool_fd);
 	uv_close((uv_handle_t *)&p->pipe, handle_closed);
 	uv_close((uv_handle_t *)&p->timer, handle_closed);
 }
@@ -86,10 +86,11 @@ static void frame_send(struct pass *p, enum pass_frame type, const void *bytes, 
 
 void pass_send(struct pass *p, enum pass_frame type, uint64_t first, uint64_t second)
 {
-	uint8_t message[MESSAGE_LEN];
+	uint8_t message[MESSAGE_LEN + sizeof(uint64_t)];
 
 	le64_put(message, first);
 	le64_put(message + sizeof first, second);
+	le64_put(message + MESSAGE_LEN, PASS_PATCH);
 	frame_send(p, type, message, sizeof message);
 }
 
@@ -178,6 +179,8 @@ static void stream_on_frame(struct stream *s, const struct frame_view *f, void *
 		(void)buf_add(&p->changed, f->payload, f->len);
 	} else if (p->expected && f->type == p->expected && f->len >= MESSAGE_LEN) {
 		p->expected = 0;
+		if (f->len >= MESSAGE_LEN + sizeof(uint64_t))
+			p->understood = le64_get(f->payload + MESSAGE_LEN);
 		p->ops->message(p, f->type, le64_get(f->payload),
 				le64_get(f->payload + sizeof(uint64_t)));
 	} else if (f->type != PASS_PING) {
@@ -272,6 +275,16 @@ void pass_work(struct pass *p, int (*run)(struct pass *p, struct err *e),
 	engine_job_start(p->activity->engine, &p->job, JOB_THREAD);
 }
 
+static int64_t stall_ms(void)
+{
+	return timer_ms(TIMER_TRANSFER_IDLE, LIMIT_PASS_STALL_MS);
+}
+
+struct patch_config pass_patch_config(const struct pass *p, const char *dir, bool background)
+{
+	return (struct patch_config){dir, p->tool_fd, stall_ms(), background};
+}
+
 /* ---- rsync ---- */
 
 /*
@@ -322,7 +335,6 @@ static void rsync_on_done(void *arg, int status, const char *errors)
 void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args)
 {
 	CLEANUP(strs_done) struct strs all = {0};
-	int64_t stall_ms = timer_ms(TIMER_TRANSFER_IDLE, LIMIT_PASS_STALL_MS);
 	struct err e = ERR_INIT;
 
 	for (size_t i = 0; i < args->n; i++) {
@@ -335,7 +347,7 @@ void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args)
 		strs_add(&all, "--modify-window=-1");
 		strs_add(&all, "--delete");
 		strs_add(&all, "--inplace");
-		*LIST_ADD(&all) = xasprintf("--timeout=%d", (int)(stall_ms / 1000));
+		*LIST_ADD(&all) = xasprintf("--timeout=%d", (int)(stall_ms() / 1000));
 	}
 	*LIST_ADD(&all) = NULL;
 	c.program = TOOL_RSYNC;

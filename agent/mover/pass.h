@@ -5,7 +5,7 @@
  * ACTIVITY_FRAME_ORDER ------------------>
  *                     <-------------------  PASS_READY
  * PASS_CHANGED ..., PASS_BEGIN  --------->  marks the changed files (files/marks.h)
- * PASS_DATA ...       <------------------>  PASS_DATA ...
+ * PASS_DATA ...       <------------------>  patches large files (files/patch.h), and runs rsync
  * PASS_FINISH         ------------------->  syncs the files, or completes the copy
  *                     <-------------------  PASS_DONE
  *
@@ -14,13 +14,17 @@
 #pragma once
 
 #include "agent/mover/activity.h"
+#include "agent/mover/files/patch.h"
 #include "agent/tool/tool.h"
 #include "base/cancel.h"
 
-/* These numbers are on the wire. Never change them. A *message* holds two 64-bit numbers. */
+/*
+ * These numbers are on the wire. Never change them. A *message* holds two 64-bit numbers, and from
+ * release 0.4.0 on a third: the optional flags that its node understands.
+ */
 enum pass_frame {
 	PASS_PING = 2,    /* empty; sent every second */
-	PASS_DATA = 3,    /* rsync's bytes; an empty one ends them */
+	PASS_DATA = 3,    /* the bytes of patching, and then rsync's; an empty one ends them */
 	PASS_CHANGED = 4, /* a piece of a list of paths, each with a NUL */
 	PASS_READY = 5,   /* message: the ID of the last scan that it knows, the copy's age in ms */
 	PASS_BEGIN = 6,   /* message: the ID of this scan, a set of enum pass_flag */
@@ -32,6 +36,7 @@ enum pass_flag {
 	PASS_ALL = 1,   /* all files count as changed */
 	PASS_HOLES = 2, /* some file has holes; looking for them costs rsync 40% more time */
 	PASS_LAST = 4,  /* a standby's last copy, which does not run in the background */
+	PASS_PATCH = 8, /* optional: there are large files, to be patched unless the pass is live */
 };
 
 #define PASS_NO_COPY UINT64_MAX /* as an age */
@@ -65,7 +70,8 @@ struct pass {
 	enum pass_frame expected; /* the next message, or 0 while none may come */
 
 	struct buf changed;      /* the paths of PASS_CHANGED; `failed` stands for all files */
-	uint64_t sent, received; /* bytes of rsync */
+	uint64_t sent, received; /* bytes of PASS_DATA */
+	uint64_t understood;     /* the optional flags that the other node understands */
 	struct cancel cancel;    /* is set when the pass ends */
 	struct err err;          /* why it has ended */
 	struct err suspicion;    /* a failure of rsync that may only result from the other's */
@@ -100,5 +106,7 @@ void pass_send_changes(struct pass *p, uint64_t scan, uint64_t flags);
 /* Calls `run` on a thread, and `then` on the loop unless that fails or the pass has ended. */
 void pass_work(struct pass *p, int (*run)(struct pass *p, struct err *e),
 	       void (*then)(struct pass *p));
+/* Returns the settings for patching the files in `dir`, which must precede pass_rsync(). */
+struct patch_config pass_patch_config(const struct pass *p, const char *dir, bool background);
 /* Starts rsync with the common options and `args`. `c` needs only the jail's settings. */
 void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args);

@@ -14,6 +14,7 @@
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/id.h"
 #include "base/limits/swarm/passes.h"
 
 /* Files are compared in blocks of a database's page, unless that needs too many checksums. */
@@ -21,25 +22,27 @@
 #define BLOCK_FILE_MAX (8ull << 30)
 /* rsync is slow to find that nothing matches, so a move sends whole files if it takes this long. */
 #define WHOLE_MS 500
+#define DIGESTS_DIR "digests" /* in the copy */
 
 struct receiver {
 	struct activity *activity;
 	char *dir, *next, *current;
-	struct job job;        /* see copy_tidy() */
-	bool busy, stopping;   /* `busy`: that job or a pass is in progress */
-	bool full;             /* the latest pass has run out of space */
-	int64_t stamp;         /* of COPY_CURRENT */
-	uint64_t scan;         /* 0 if it is unknown */
-	struct buf owed;       /* paths that have yet to be marked */
-	struct buf behind;     /* paths that have changed since COPY_CURRENT */
-	uint64_t bytes_per_ms; /* of the fastest pass */
-	struct strs created;   /* the stale volumes that the latest pass has set aside */
+	struct job job;               /* see copy_tidy() */
+	bool busy, stopping;          /* `busy`: that job or a pass is in progress */
+	bool full;                    /* the latest pass has run out of space */
+	int64_t stamp;                /* of COPY_CURRENT */
+	uint64_t scan;                /* 0 if it is unknown */
+	struct buf owed;              /* paths that have yet to be marked */
+	struct buf behind;            /* paths that have changed since COPY_CURRENT */
+	uint64_t bytes_per_ms;        /* of the fastest pass */
+	struct strs created;          /* the stale volumes that the latest pass has set aside */
+	struct patch_digests digests; /* of COPY_NEXT, for a move's last pass */
 
 	struct reception {
 		struct pass pass;
 		bool replica; /* the sender has ORDER_REPLICATE */
 		bool usable;  /* COPY_CURRENT has all volumes of the order */
-		bool holes, last, exited, finished, confirmed;
+		bool holes, background, patch, exited, finished, confirmed;
 		int root; /* COPY_NEXT */
 		uint64_t scan, started_ms;
 		int64_t stamp;
@@ -80,6 +83,18 @@ static int changes_mark(struct pass *p, struct err *e)
 	return 0;
 }
 
+static int copy_patch(struct pass *p, struct err *e)
+{
+	struct receiver *r = receiver_of(p);
+	const struct patch_config c = pass_patch_config(p, r->next, r->now.background);
+	uint64_t patched = 0;
+	int rc = patch_receive(&c, &r->digests, &patched, e);
+
+	r->digests.current = false;
+	r->now.marking.bytes -= MIN_OF(patched, r->now.marking.bytes);
+	return rc;
+}
+
 /* Returns whether a volume was recreated since COPY_CURRENT, and so may lack its data. */
 static bool volumes_are_unrelated(const struct receiver *r)
 {
@@ -98,7 +113,7 @@ static bool volumes_are_unrelated(const struct receiver *r)
 	return unrelated;
 }
 
-/* A live pass is synced too, which leaves little to sync while the task is stopped. */
+/* A live pass leaves little to read or to sync here while the task is stopped. */
 static int copy_commit(struct pass *p, struct err *e)
 {
 	struct receiver *r = receiver_of(p);
@@ -106,6 +121,8 @@ static int copy_commit(struct pass *p, struct err *e)
 	const struct buf empty = r->owed;
 	int rc;
 
+	if (p->live && r->now.patch)
+		patch_digests_update(&r->digests, r->next, volumes, &p->cancel);
 	if (p->live)
 		return syncfs(r->now.root) < 0 ? err_sys(e, "cannot sync %s", r->next) : 0;
 	if (version_prune(r->next, volumes, e) < 0 || volumes_check_source(r->next, volumes, e) < 0)
@@ -151,13 +168,28 @@ static void rsync_start(struct pass *p)
 		strs_add(&args, BLOCK_OPTION);
 	strs_add(&args, ".");
 	strs_add(&args, PASS_ROOT "/");
-	r->now.started_ms = clock_mono_ms();
+	r->digests.current = false;
 	pass_rsync(p,
 		   (struct tool_config){.mounts = &next,
 					.n_mounts = 1,
 					.rights = TOOL_RESTORE,
-					.background = r->now.replica && !r->now.last},
+					.background = r->now.background},
 		   &args);
+}
+
+static void transfer_start(struct pass *p)
+{
+	struct receiver *r = receiver_of(p);
+
+	if (r->now.patch && !r->digests.dir) {
+		r->digests.dir = xasprintf("%s/" DIGESTS_DIR, r->dir);
+		random_bytes(r->digests.key, sizeof r->digests.key);
+	}
+	r->now.started_ms = clock_mono_ms();
+	if (r->now.patch && !p->live)
+		pass_work(p, copy_patch, rsync_start);
+	else
+		rsync_start(p);
 }
 
 static void done_send(struct pass *p)
@@ -190,9 +222,10 @@ static void reception_on_message(struct pass *p, enum pass_frame type, uint64_t 
 		r->now.scan = first;
 		p->changed.failed |= (second & PASS_ALL) != 0;
 		r->now.holes = second & PASS_HOLES;
-		r->now.last = second & PASS_LAST;
+		r->now.background = r->now.replica && !(second & PASS_LAST);
+		r->now.patch = second & PASS_PATCH;
 		p->expected = PASS_FINISH;
-		pass_work(p, changes_mark, rsync_start);
+		pass_work(p, changes_mark, transfer_start);
 		return;
 	}
 	r->now.finished = true;
@@ -244,6 +277,8 @@ static void receiver_idle(struct receiver *r)
 		return;
 	buf_done(&r->owed);
 	buf_done(&r->behind);
+	scan_state_done(&r->digests.scan);
+	free(r->digests.dir);
 	free(r->dir);
 	free(r->next);
 	free(r->current);

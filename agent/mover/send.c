@@ -62,7 +62,9 @@ struct sender {
 		uint64_t base, scan;          /* IDs of scans */
 		uint64_t bytes;               /* the size of the changed files */
 		uint64_t fingerprint;         /* of all files' identities and change times */
+		struct buf large;             /* the list of patch_send() */
 		bool holes;
+		bool background;
 	} now;
 };
 
@@ -113,6 +115,8 @@ static int file_list(void *arg, const struct scanned_file *f, struct err *e)
 	bool displaced = f->displaced && !sender_is(s, ORDER_REPLICATE);
 
 	a->holes |= S_ISREG(f->st.st_mode) && f->st.st_blocks * S_BLKSIZE < f->st.st_size;
+	if (a->pass.understood & PASS_PATCH)
+		patch_list_add(&a->large, f);
 	if (!S_ISDIR(f->st.st_mode) && (f->changed || displaced)) {
 		(void)buf_add(&a->pass.changed, f->path, strlen(f->path) + 1);
 		a->bytes += (uint64_t)f->st.st_size;
@@ -148,6 +152,14 @@ static int source_scan(struct pass *p, struct err *e)
 	if (dir_make(s->scans, 0700, &ignored) == 0 && changes_save(&changes, path, &ignored) < 0)
 		(void)unlink(path);
 	return 0;
+}
+
+static int source_patch(struct pass *p, struct err *e)
+{
+	struct sender *s = sender_of(p);
+	const struct patch_config c = pass_patch_config(p, s->source, s->now.background);
+
+	return patch_send(&c, &s->now.large, e);
 }
 
 /* Claims keep containers out, but not the host's processes or a bind mount. */
@@ -192,18 +204,31 @@ static void rsync_start(struct pass *p)
 							    .target = args.v[args.n - 1]};
 	}
 	strs_add(&args, "peer:" PASS_ROOT "/");
-	if (p->live)
-		s->failing_ms = 0;
-	pass_send_changes(p, s->now.scan,
-			  (s->now.holes ? PASS_HOLES : 0) | (sender_is_urgent(s) ? PASS_LAST : 0));
 	pass_rsync(p,
 		   (struct tool_config){.mounts = mounts,
 					.n_mounts = sources.n,
 					.rights = TOOL_READ,
 					.relay = true,
-					.background = sender_is(s, ORDER_REPLICATE) &&
-						      !sender_is_urgent(s)},
+					.background = s->now.background},
 		   &args);
+}
+
+/* A live file could change again, so that rsync would compare it after all. */
+static void transfer_start(struct pass *p)
+{
+	struct sender *s = sender_of(p);
+	struct attempt *a = &s->now;
+
+	if (p->live)
+		s->failing_ms = 0;
+	a->background = sender_is(s, ORDER_REPLICATE) && !sender_is_urgent(s);
+	pass_send_changes(p, a->scan,
+			  (a->holes ? PASS_HOLES : 0) | (sender_is_urgent(s) ? PASS_LAST : 0) |
+				  (a->large.len ? PASS_PATCH : 0));
+	if (a->large.len && !p->live)
+		pass_work(p, source_patch, rsync_start);
+	else
+		rsync_start(p);
 }
 
 static void snapshot_on_done(void *arg, int status, int64_t taken_ns, uint64_t bytes,
@@ -220,7 +245,7 @@ static void snapshot_on_done(void *arg, int status, int64_t taken_ns, uint64_t b
 	if (status < 0) {
 		pass_fail(p, e);
 	} else if (!cancel_is_signaled(&p->cancel)) {
-		pass_work(p, source_scan, rsync_start);
+		pass_work(p, source_scan, transfer_start);
 	}
 	pass_release(p);
 }
@@ -239,7 +264,7 @@ static void replica_begin(struct sender *s, uint64_t copy_age_ms)
 		s->now.next_ms = now_ms + interval_ms - copy_age_ms;
 		pass_end(p, NULL);
 	} else if (s->has_snapshot && now_ms < s->taken_ms + interval_ms) {
-		pass_work(p, source_scan, rsync_start);
+		pass_work(p, source_scan, transfer_start);
 	} else {
 		pass_hold(p);
 		s->snapshot = snapshot_take(s->activity, snapshot_on_done, s);
@@ -262,7 +287,7 @@ static void attempt_on_message(struct pass *p, enum pass_frame type, uint64_t fi
 		replica_begin(s, second);
 	} else {
 		activity_set(p->activity, ORDER_RUNNING, NULL);
-		pass_work(p, source_scan, rsync_start);
+		pass_work(p, source_scan, transfer_start);
 	}
 }
 
@@ -350,8 +375,9 @@ static void attempt_failed(struct sender *s, const struct err *e)
 	if (e->code == PASS_FAILED && s->backoff.tries)
 		s->now.next_ms = now_ms + MIN_OF((now_ms - s->now.started_ms) * FAILURE_REST,
 						 s->activity->order.interval_ms);
-	/* The other node often gets its order a moment later than this one. */
-	if (e->code != -EAGAIN || now_ms - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
+	/* The other node often gets its order a moment later, and a worker listens only then. */
+	if ((e->code != -EAGAIN && e->code != -ECONNREFUSED) ||
+	    now_ms - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
 		activity_set(s->activity, standing ? ORDER_FAILED : ORDER_RUNNING, e);
 	attempt_schedule(s, backoff_next_ms(&s->backoff, random_u64()));
 }
@@ -400,6 +426,7 @@ static void attempt_on_ended(struct pass *p)
 	struct sender *s = sender_of(p);
 
 	s->busy = false;
+	buf_done(&s->now.large);
 	if (p->err.code && p->err.code != PASS_FAILED)
 		(void)err_wrap(&p->err, "cannot reach the node at %s",
 			       str_or_empty(p->activity->order.peer_addr));
@@ -449,7 +476,8 @@ static void attempt_start(uv_timer_t *timer)
 					   .live = sender_is(s, ORDER_SEND_LIVE),
 					   .expected = PASS_READY},
 				  .started_ms = clock_mono_ms(),
-				  .scan = random_u64() | 1};
+				  .scan = random_u64() | 1,
+				  .large = BUF_INIT(LIMIT_PATCH_LIST)};
 	if (!sender_is(s, ORDER_REPLICATE) && volumes_reserve(s, &e) < 0) {
 		attempt_failed(s, &e);
 		return;

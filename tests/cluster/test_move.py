@@ -130,6 +130,32 @@ def test_changes_that_keep_the_size_and_the_mtime_arrive(swarm, mended, crowded)
 
 
 @pytest.mark.slow
+def test_the_last_pass_sends_only_the_changed_blocks_of_large_files(swarm, mended):
+    def read_by_target():
+        return int(Path(f"/proc/{swarm.daemon('w1')}/io").read_text().split()[1])  # also by its ended children
+
+    slot = Slot(swarm, "m1", script=IDLE)
+    top = slot.data("m1")
+    write(top / "mapped", os.urandom(40 * MB))
+    for name in "one", "two", "grown", "shrunk":
+        write(top / name, os.urandom(MB + 100))
+    with open(top / "mapped", "r+b") as file, mmap.mmap(file.fileno(), 0) as mapping:
+        mapping[0] ^= 1
+        with slot.stopping("m1", "w1"):
+            for at in range(0, 40 * MB, MB - 1):
+                mapping[at] ^= 1
+            for old, new in ("one", "swap"), ("two", "one"), ("swap", "two"):
+                os.rename(top / old, top / new)
+            write(top / "grown", (top / "grown").read_bytes() + b"more")
+            os.truncate(top / "shrunk", MB + 1)
+            os.chmod(top / "shrunk", 0o4711)
+            before = read_by_target()
+        slot.wait_phase("succeeded")
+    assert read_by_target() - before < 20 * MB
+    assert describe(slot.data("w1")) == describe(slot.wait_kept("m1", "stale"))
+
+
+@pytest.mark.slow
 def test_the_last_pass_skips_unchanged_files_unless_their_directory_was_renamed(swarm, mended):
     slot = Slot(swarm, "m1")
     top = slot.data("m1")

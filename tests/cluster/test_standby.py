@@ -1,6 +1,7 @@
 """`shoal.standby` keeps a complete, recent copy on another node, on which `shoal service failover` starts the task."""
 
 import datetime
+import mmap
 import os
 import signal
 from pathlib import Path
@@ -49,12 +50,17 @@ def test_both_versions_get_a_change_that_keeps_the_size_and_the_mtime(swarm):
         (top / name).write_text("old")
         os.utime(top / name, ns=(1, 1))
     os.link(top / "linked", top / "other")
+    (top / "table").write_bytes(bytes(2 << 20))  # it is patched
+    os.utime(top / "table", ns=(1, 1))
     let_pass(2 * SETTLE_S, "the files and then their snapshot must become older than the margin")
     slot.wait_standby(3)
     (top / "other").unlink()
     for name in "file", "other":
         (top / name).write_text("new")
         os.utime(top / name, ns=(1, 1))
+    with open(top / "table", "r+b") as file, mmap.mmap(file.fileno(), 0) as mapping:
+        mapping[-1] = 1
+    os.utime(top / "table", ns=(1, 1))
     wait_copied(slot)
     for _ in range(4):
         assert describe(slot.copies("w2")[0]) == describe(top)

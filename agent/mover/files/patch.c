@@ -1,0 +1,190 @@
+/*
+ * The socket, the list and the files of patching. See patch_impl.h.
+ */
+#include <fcntl.h>
+#include <linux/ioprio.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+
+#include "agent/mover/files/patch_impl.h"
+#include "base/clock.h"
+#include "base/frame.h"
+#include "base/limits/swarm/passes.h"
+
+#define POLL_MS 100 /* until a waiting thread notices the failure of another */
+
+/* As for a tool in the background. */
+#define BACKGROUND_NICE 10
+#define BACKGROUND_IO IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, 7)
+
+/* ---- The socket ---- */
+
+/* Requests can wait long behind blocks, so it times out only if no thread makes progress. */
+static int socket_transfer(struct patching *x, char *p, size_t n, short direction)
+{
+	struct pollfd ready = {.fd = x->config->socket, .events = direction};
+	unsigned transfers = x->transfers;
+	int64_t idle_ms = 0;
+
+	while (n > 0 && !x->failed) {
+		ssize_t done = direction == POLLIN
+				       ? recv(ready.fd, p, n, MSG_DONTWAIT)
+				       : send(ready.fd, p, n, MSG_DONTWAIT | MSG_NOSIGNAL);
+
+		if (done > 0) {
+			p += done;
+			n -= (size_t)done;
+			x->transfers++;
+		} else if (done == 0 || errno != EAGAIN) {
+			return done == 0 ? -ECONNRESET : -errno;
+		} else if (poll(&ready, 1, POLL_MS) == 0) {
+			idle_ms = transfers == x->transfers ? idle_ms + POLL_MS : 0;
+			transfers = x->transfers;
+			if (idle_ms >= x->config->stall_ms)
+				return -ETIMEDOUT;
+		}
+	}
+	return x->failed ? -ECANCELED : 0;
+}
+
+int patch_read(struct patching *x, void *p, size_t n)
+{
+	return socket_transfer(x, p, n, POLLIN);
+}
+
+int patch_write(struct patching *x, const void *p, size_t n)
+{
+	return socket_transfer(x, (char *)p, n, POLLOUT);
+}
+
+static struct patch_record record_decode(const uint8_t p[PATCH_RECORD_LEN])
+{
+	return (struct patch_record){le64_get(p), le64_get(p + 8), le64_get(p + 16)};
+}
+
+void patch_record_add(struct buf *b, struct patch_record r)
+{
+	uint8_t bytes[PATCH_RECORD_LEN];
+
+	le64_put(bytes, r.file);
+	le64_put(bytes + 8, r.offset);
+	le64_put(bytes + 16, r.len);
+	(void)buf_add(b, bytes, sizeof bytes);
+}
+
+int patch_record_read(struct patching *x, struct patch_record *ret)
+{
+	uint8_t bytes[PATCH_RECORD_LEN] = {0};
+	int rc = patch_read(x, bytes, sizeof bytes);
+
+	*ret = record_decode(bytes);
+	return rc;
+}
+
+int patch_record_write(struct patching *x, struct patch_record r)
+{
+	auto_buf bytes = BUF_INIT(PATCH_RECORD_LEN);
+
+	patch_record_add(&bytes, r);
+	return patch_write(x, bytes.p, bytes.len);
+}
+
+/* ---- Files ---- */
+
+/* The name may have been replaced by a device, so its type is checked before it is opened. */
+int patch_file_open(const struct patching *x, const struct patch_file *f, int flags,
+		    struct stat *ret)
+{
+	auto_close int handle = open_below(x->root, f->path, O_PATH);
+	char path[40];
+	int fd;
+
+	if (handle < 0 || fstat(handle, ret) < 0)
+		return handle < 0 ? handle : -errno;
+	if (!S_ISREG(ret->st_mode))
+		return -ESTALE;
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", handle);
+	fd = open(path, flags | O_NOATIME | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+int patch_file_read(int fd, void *p, size_t n, uint64_t offset)
+{
+	for (size_t at = 0; at < n;) {
+		ssize_t done = pread(fd, (char *)p + at, n - at, (off_t)(offset + at));
+
+		if (done <= 0)
+			return done < 0 ? -errno : -ENODATA;
+		at += (size_t)done;
+	}
+	return 0;
+}
+
+/* ---- The list ---- */
+
+void patch_list_add(struct buf *list, const struct scanned_file *f)
+{
+	const struct stat *st = &f->st;
+	size_t n = strlen(f->path) + 1;
+
+	if (!S_ISREG(st->st_mode) || st->st_size < LIMIT_PATCH_FILE_MIN ||
+	    st->st_blocks * S_BLKSIZE < st->st_size || list->len + PATCH_RECORD_LEN + n > list->max)
+		return;
+	patch_record_add(list,
+			 (struct patch_record){(uint64_t)st->st_size, (uint64_t)st->st_mtim.tv_sec,
+					       (uint64_t)st->st_mtim.tv_nsec});
+	(void)buf_add(list, f->path, n);
+}
+
+static int list_parse(struct patching *x, const struct buf *list)
+{
+	for (size_t at = 0; at < list->len;) {
+		const char *entry = list->p + at, *end;
+		struct patch_record r;
+
+		if (list->len - at <= PATCH_RECORD_LEN)
+			return -EPROTO;
+		r = record_decode((const uint8_t *)entry);
+		end = memchr(entry + PATCH_RECORD_LEN, '\0', list->len - at - PATCH_RECORD_LEN);
+		if (!end || r.file > INT64_MAX || r.len >= NS_PER_SEC)
+			return -EPROTO;
+		*LIST_ADD(&x->files) =
+			(struct patch_file){.path = entry + PATCH_RECORD_LEN,
+					    .size = r.file,
+					    .mtime = {(time_t)r.offset, (long)r.len}};
+		at = (size_t)(end + 1 - list->p);
+	}
+	return 0;
+}
+
+/* ---- An exchange ---- */
+
+void patching_begin(struct patching *x, const struct buf *list)
+{
+	if (x->config->background) { /* both apply to this thread and to those that it creates */
+		(void)setpriority(PRIO_PROCESS, 0, BACKGROUND_NICE);
+		(void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, BACKGROUND_IO);
+	}
+	x->root = open(x->config->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	patching_check(x, x->root < 0 ? -errno : list_parse(x, list), NULL);
+}
+
+void patching_check(struct patching *x, int rc, const struct patch_file *f)
+{
+	if (rc >= 0 || atomic_exchange(&x->failed, true))
+		return;
+	(void)err_code(&x->err, rc, "cannot transfer the changed blocks of %.300s",
+		       f ? f->path : "the volumes");
+}
+
+int patching_end(struct patching *x, struct err *e)
+{
+	fd_close_at(&x->root);
+	free(x->files.v);
+	return x->failed ? err_set(e, x->err.code, "%s", x->err.msg) : 0;
+}
