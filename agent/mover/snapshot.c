@@ -146,6 +146,20 @@ static void snapshot_frozen(void *arg, int status, const struct err *e)
 	snapshot_work(s, frozen_run, frozen_done);
 }
 
+/*
+ * Makes a pass without a sync, which would wait for the disk to write all that the first pass has
+ * copied. Returns 1 if much has changed meanwhile, 0 if not, or -errno.
+ */
+static int pass_without_sync(struct mirror *m, struct err *e)
+{
+	int rc;
+
+	m->skip_sync = true;
+	rc = mirror_pass(m, 0, e);
+	m->skip_sync = false;
+	return rc < 0 ? rc : m->work_done + m->work_deferred > LITTLE_WORK;
+}
+
 /* Repeats the pass while that leaves clearly less for the frozen one. */
 static int live_passes(struct mirror *m, struct err *e)
 {
@@ -160,6 +174,8 @@ static int live_passes(struct mirror *m, struct err *e)
 
 		if (rc < 0 || pass == LIMIT_SNAPSHOT_PASSES ||
 		    (!waits && (m->work_done <= LITTLE_WORK || work > before)))
+			return rc;
+		if (pass == 1 && !waits && m->lacks_reflinks && (rc = pass_without_sync(m, e)) <= 0)
 			return rc;
 		before = work;
 		if (waits && cancel_wait(m->cancel, LIMIT_SCAN_MARGIN_MS, e) < 0)

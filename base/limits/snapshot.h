@@ -12,6 +12,8 @@
 					*/
 #define LIMIT_MIRROR_XATTRS (1u << 20) /* bytes of one file's extended attributes */
 #define LIMIT_MIRROR_SPARE (1ul << 30) /* bytes that copying leaves free; see LIMIT_BULK_PART */
+#define LIMIT_CLONE_FILE_MIN (1 << 20) /* bytes of a file whose extents are compared */
+#define LIMIT_CLONE_EXTENTS 256        /* extents of one clone, which blocks the file's writers */
 #define LIMIT_SNAPSHOT_PASSES 4        /* live passes before the freeze */
 #define LIMIT_SNAPSHOT_FREEZES 3       /* attempts to freeze volumes that are busy */
 

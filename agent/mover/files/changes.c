@@ -181,7 +181,7 @@ static int file_walk(struct walking *w, const struct scanned_file *dir, const ch
 		rc = MIN_OF(fd, 0);
 		d = file_compare(w, &f);
 	}
-	if (rc == -ENOENT && w->scan->mode == SCAN_LIVE)
+	if (rc == -ENOENT && (w->scan->mode == SCAN_LIVE || w->scan->mode == SCAN_AGAIN))
 		return 0;
 	if (rc == -EXDEV)
 		return err_set(e, rc, "%.300s is a mount point; unmount it", f.path);
@@ -218,6 +218,7 @@ int changes_scan(struct scan_state *c, const struct scan *s, struct err *e)
 {
 	auto_close int root = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct walking w = {.scan = s, .old = c};
+	bool continues = s->mode == SCAN_AGAIN || s->mode == SCAN_FROZEN;
 	struct statfs fs;
 	int rc = 0;
 
@@ -225,8 +226,8 @@ int changes_scan(struct scan_state *c, const struct scan *s, struct err *e)
 		return err_sys(e, "cannot open %s", s->dir);
 	changes_check_clock(c);
 	changes_sort(c);
-	w.seen.boot_ns = s->mode == SCAN_FROZEN ? c->boot_ns : boot_wall_ns();
-	if (s->mode == SCAN_FROZEN)
+	w.seen.boot_ns = continues ? c->boot_ns : boot_wall_ns();
+	if (continues)
 		w.seen.settled_ns = c->settled_ns;
 	else if (s->mode == SCAN_IDLE || stamps_mapped_writes(&fs))
 		w.seen.settled_ns = clock_wall_ns() - MARGIN_NS;

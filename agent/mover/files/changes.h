@@ -43,7 +43,8 @@ struct scanned_file {
 
 enum scan_mode {
 	SCAN_LIVE,   /* containers may be writing; it first syncs the file system */
-	SCAN_FROZEN, /* they are frozen; it relies on the sync of the latest SCAN_LIVE */
+	SCAN_AGAIN,  /* likewise, but it relies on the sync of the latest SCAN_LIVE */
+	SCAN_FROZEN, /* they are frozen; it relies on that sync too */
 	SCAN_IDLE,   /* no process has the files open for writing, as in a snapshot */
 };
 

@@ -6,11 +6,13 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/ioctl.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 
 #include "agent/mover/files/copy.h"
+#include "agent/mover/files/extents.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_local.h"
 #include "base/clock.h"
@@ -21,7 +23,7 @@
 #include "base/str.h"
 #include "base/text/utf8.h"
 
-#define FILE_WORK (64u << 10) /* creating a file takes about as long as copying this much */
+#define FILE_WORK (64u << 10) /* creating a file or cloning an extent is like copying this much */
 
 /* A directory that the pass is in. */
 struct mirror_level {
@@ -42,6 +44,7 @@ struct mirroring {
 	struct mirror *m;
 	uint64_t thaw_ms, spare;
 	int root;
+	bool xfs;
 	struct mirror_level *level;
 	const struct scanned_file *file; /* the one that is being copied */
 	struct first_link *links;
@@ -75,6 +78,16 @@ static int meta_copy(struct mirroring *x, const struct scanned_file *f, int fd, 
 	meta.xattrs = x->xattrs.v;
 	meta.n_xattrs = x->xattrs.n;
 	return create_set_meta(&t, fd, &meta, META_ALL, e);
+}
+
+/* Removes the extended attributes of a copy that is updated in place. Returns 0 or -errno. */
+static int xattrs_clear(struct mirroring *x, int fd)
+{
+	int rc = xattrs_read(&x->xattrs, fd, NULL, volume_archive_has_xattr);
+
+	for (size_t i = 0; rc == 0 && i < x->xattrs.n; i++)
+		rc = fremovexattr(fd, x->xattrs.v[i].name) < 0 && errno != ENODATA ? -errno : 0;
+	return rc;
 }
 
 /* ---- Files ---- */
@@ -133,6 +146,40 @@ static int file_mirror(struct mirroring *x, const struct scanned_file *f, struct
 		rc = content_mirror(x, f, out);
 	}
 	return rc < 0 ? err_code(e, rc, "cannot copy %.300s", f->path) : meta_copy(x, f, out, e);
+}
+
+/*
+ * Updates the clone of a large file on XFS in place, even if the file is not settled. Returns
+ * whether it has done so. Otherwise the copy must be replaced.
+ */
+static bool clone_update(struct mirroring *x, const struct scanned_file *f)
+{
+	const struct create_target t = target_of(x, f);
+	const struct file_meta meta = file_meta_of(&f->st);
+	struct err ignored = ERR_INIT;
+	auto_close int out = -1;
+	uint64_t extents = 0;
+	struct stat old;
+	int rc;
+
+	if (!x->xfs || x->m->lacks_reflinks || !S_ISREG(f->st.st_mode) || f->st.st_nlink != 1 ||
+	    f->st.st_size < LIMIT_CLONE_FILE_MIN)
+		return false;
+	if (fstatat(t.dir, t.name, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode) &&
+	    old.st_nlink == 1)
+		out = openat(t.dir, t.name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+	else
+		out = create_entry(&t, &meta, CREATE_REPLACE_TREE, NULL, &ignored);
+	if (out < 0)
+		return false;
+	rc = extents_clone(f->fd, out, (uint64_t)f->st.st_size, x->m->cancel, &extents);
+	x->m->lacks_reflinks = rc == -EOPNOTSUPP;
+	if (rc < 0 || xattrs_clear(x, out) < 0 || meta_copy(x, f, out, &ignored) < 0)
+		return false;
+	x->m->bytes += (uint64_t)f->st.st_size;
+	x->m->work_done += (1 + extents) * FILE_WORK;
+	x->m->work_deferred += x->thaw_ms && file_is_deferred(x, f);
+	return true;
 }
 
 static void first_link_free(struct mirroring *x, struct first_link *l)
@@ -232,10 +279,8 @@ static int mirror_leave(void *arg, const struct scanned_file *f, struct err *e)
 	struct mirroring *x = arg;
 	const struct timespec times[] = {f->st.st_mtim, f->st.st_mtim};
 	int to = x->level->to;
-	int rc = f->changed ? xattrs_read(&x->xattrs, to, NULL, volume_archive_has_xattr) : 0;
+	int rc = f->changed ? xattrs_clear(x, to) : 0;
 
-	for (size_t i = 0; f->changed && rc == 0 && i < x->xattrs.n; i++)
-		rc = fremovexattr(to, x->xattrs.v[i].name) < 0 && errno != ENODATA ? -errno : 0;
 	if (!f->changed && x->level->touched && futimens(to, times) < 0)
 		rc = -errno;
 	if (rc < 0)
@@ -261,6 +306,10 @@ static int mirror_visit(void *arg, const struct scanned_file *f, struct err *e)
 	if (!x->level->up)
 		return err_set(e, -ENOTDIR, "%s is not a directory", f->path);
 	x->level->touched |= f->changed;
+	if (f->changed && clone_update(x, f))
+		return 0;
+	if (cancel_check(x->m->cancel, e) < 0)
+		return -ECANCELED;
 	if (file_is_deferred(x, f)) {
 		x->m->work_deferred += work;
 		return create_clear(&t, CREATE_REPLACE_TREE, &old, e);
@@ -318,19 +367,22 @@ int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 			      .root = root,
 			      .level = &top,
 			      .xattrs.values = BUF_INIT(LIMIT_MIRROR_XATTRS)};
+	const enum scan_mode live = m->skip_sync ? SCAN_AGAIN : SCAN_LIVE;
 	const struct scan scan = {.dir = m->from,
 				  .volumes = m->volumes,
-				  .mode = thaw_ms ? SCAN_FROZEN : SCAN_LIVE,
+				  .mode = thaw_ms ? SCAN_FROZEN : live,
 				  .cancel = m->cancel,
 				  .visit = mirror_visit,
 				  .leave = mirror_leave,
 				  .arg = &x};
-	struct statvfs disk;
+	struct statfs disk;
 	int rc;
 
-	if (root < 0 || fstatvfs(root, &disk) < 0)
+	if (root < 0 || fstatfs(root, &disk) < 0)
 		return err_sys(e, "cannot open %s", m->to);
-	x.spare = MIN_OF(disk.f_blocks * disk.f_frsize / LIMIT_BULK_PART, LIMIT_MIRROR_SPARE);
+	x.xfs = disk.f_type == XFS_SUPER_MAGIC;
+	x.spare = MIN_OF(disk.f_blocks * (uint64_t)disk.f_frsize / LIMIT_BULK_PART,
+			 LIMIT_MIRROR_SPARE);
 	m->bytes = m->work_done = m->work_deferred = 0;
 	rc = volumes_mirror(&x, e);
 	if (rc < 0) /* it may have removed a volume that the latest scan saw */

@@ -3,7 +3,8 @@
  *
  * A changed file is cloned if the file system has reflinks, and copied otherwise. One that is not
  * settled (changes.h) would be copied again by the next pass, so it is *deferred* unless the
- * volumes are frozen: the pass only removes its old copy.
+ * volumes are frozen: the pass only removes its old copy. On XFS, every pass updates the clone of a
+ * large file instead (extents.h), which leaves few extents for the frozen one.
  */
 #pragma once
 
@@ -16,6 +17,7 @@ struct mirror {
 	struct scan_state changes; /* what `to` has */
 	bool lacks_reflinks;
 	bool for_restic; /* it refuses a link whose target restic 0.14 would change silently */
+	bool skip_sync;  /* a live pass settles no further files; see SCAN_AGAIN */
 
 	/* Of the latest pass. Work is in bytes, with a fixed amount for each file. */
 	uint64_t bytes, work_done, work_deferred;

@@ -6,9 +6,11 @@
 #include "unit/limits/rig.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/statvfs.h>
@@ -256,6 +258,22 @@ static void writes_to_a_dirty_mapped_page_are_seen(void **state)
 	}
 }
 
+static void a_pass_without_a_sync_settles_no_file_with_a_dirty_mapped_page(void **state)
+{
+	char *page;
+
+	disk_open("ext4");
+	page = page_map();
+	live();
+	page[0]++;
+	settle();
+	m.skip_sync = true;
+	live();
+	page[0]++;
+	frozen();
+	assert_int_equal(munmap(page, 4096), 0);
+}
+
 static void a_clock_that_steps_back_unsettles_every_file(void **state)
 {
 	disk_open("ext4");
@@ -353,6 +371,133 @@ static void random_changes_during_live_passes_are_caught_up(void **state)
 			frozen();
 		}
 	}
+}
+
+#define BLOCK ((off_t)4096)
+#define TABLE_BLOCKS 1500 /* more than LIMIT_CLONE_EXTENTS, and than one query returns */
+
+static int table;
+static char *table_map;
+
+static void table_open(void)
+{
+	disk_open("xfs");
+	table = open(DATA "/table", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	for (off_t i = 0; i < TABLE_BLOCKS; i++)
+		assert_int_equal(pwrite(table, &i, sizeof i, (i + 1) * BLOCK - 8), sizeof i);
+	table_map = mmap(NULL, 16 * MIB, PROT_READ | PROT_WRITE, MAP_SHARED, table, 0);
+	assert_true(table_map != MAP_FAILED);
+}
+
+static void table_close(void)
+{
+	assert_int_equal(munmap(table_map, 16 * MIB), 0);
+	close(table);
+}
+
+static void only_the_changed_extents_of_a_large_file_are_cloned(void **state)
+{
+	uint64_t one, all;
+
+	table_open();
+	frozen();
+	/* Reversing the blocks makes each an extent. */
+	for (off_t i = 0; i < TABLE_BLOCKS / 2; i++) {
+		const struct file_clone_range range = {table, (uint64_t)(i * BLOCK), BLOCK,
+						       (uint64_t)((TABLE_BLOCKS - 1 - i) * BLOCK)};
+
+		assert_int_equal(ioctl(table, FICLONERANGE, &range), 0);
+	}
+	live();
+	assert_same(); /* although the file is not settled */
+	all = m.work_done;
+	table_map[1000 * BLOCK]++;
+	shell("cp --reflink " DATA "/table other"); /* the new block is shared too */
+	frozen();
+	one = m.work_done;
+	assert_true(one * 100 < all);
+	table_close();
+}
+
+/* Changes the file's contents or its extents, and resets its mtime. */
+static void table_mutate(void)
+{
+	static const int modes[] = {0, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+				    FALLOC_FL_ZERO_RANGE, FALLOC_FL_COLLAPSE_RANGE,
+				    FALLOC_FL_INSERT_RANGE};
+	const off_t size = lseek(table, 0, SEEK_END), len = (1 + rand_r(&seed) % 20) * BLOCK;
+	unsigned n = (unsigned)rand_r(&seed), kind = (unsigned)rand_r(&seed) % 12;
+	const off_t at = n % 4 ? rand_r(&seed) % size : size - 1, block = at / BLOCK * BLOCK;
+
+	if (kind < ARRAY_LEN(modes))
+		(void)fallocate(table, modes[kind], block, len);
+	else if (kind == 5)
+		(void)!ftruncate(table, size + (n % 2 ? len : BLOCK) / 2 - (off_t)(n / 2 % 20000));
+	else if (kind == 6)
+		(void)!ftruncate(table, size + (off_t)(n % 200) - 100);
+	else if (kind < 9)
+		table_map[at]++;
+	else
+		(void)!pwrite(table, &n, sizeof n, at);
+	(void)futimens(table, (struct timespec[]){{1, 0}, {1, 0}});
+}
+
+static void *table_mutator(void *arg)
+{
+	for (int i = 0; i < 10; i++)
+		table_mutate();
+	return NULL;
+}
+
+static void random_changes_of_a_large_file_reach_its_clone(void **state)
+{
+	seed = (unsigned)test_seed();
+	table_open();
+	for (int round = 0; round < 40; round++) {
+		pthread_t thread;
+
+		if (round % 2)
+			settle();
+		assert_int_equal(pthread_create(&thread, NULL, table_mutator, NULL), 0);
+		live();
+		assert_int_equal(pthread_join(thread, NULL), 0);
+		for (int n = round % 5; n > 0; n--)
+			table_mutate();
+		frozen();
+	}
+	table_close();
+}
+
+static void a_clone_follows_its_attributes_and_links(void **state)
+{
+	static const char *const steps[] = {
+		"setfacl -m u:7:rw table && chown 5:6 table && chmod 6755 table",
+		"setfacl -b table && chown 0:0 table",
+		"ln table second",
+		"rm second && cp table second && echo x >>second",
+		"rm second && mkfifo second",
+		"rm second && cp table second",
+		"truncate -s 1048575 table && truncate -s 1048576 second", /* LIMIT_CLONE_FILE_MIN
+									    */
+	};
+
+	table_open();
+	for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+		auto_free char *command = xasprintf("cd " DATA " && %s", steps[i]);
+
+		shell(command);
+		frozen();
+	}
+	table_close();
+}
+
+static void xfs_without_reflinks_gets_copies(void **state)
+{
+	disk_open("xfs -m reflink=0");
+	shell("head -c 2M /dev/urandom >" DATA "/table");
+	live();
+	frozen();
+	assert_true(m.lacks_reflinks);
 }
 
 static void a_pass_defers_unsettled_files_once_the_freeze_has_ended(void **state)
@@ -478,9 +623,14 @@ int main(void)
 		TEST(only_changed_files_get_a_new_ctime),
 		TEST(a_scan_that_is_damaged_or_from_another_boot_is_not_used),
 		TEST(writes_to_a_dirty_mapped_page_are_seen),
+		TEST(a_pass_without_a_sync_settles_no_file_with_a_dirty_mapped_page),
 		TEST(a_clock_that_steps_back_unsettles_every_file),
 		TEST(a_file_settles_after_the_margin),
 		TEST(random_changes_during_live_passes_are_caught_up),
+		TEST(only_the_changed_extents_of_a_large_file_are_cloned),
+		TEST(random_changes_of_a_large_file_reach_its_clone),
+		TEST(a_clone_follows_its_attributes_and_links),
+		TEST(xfs_without_reflinks_gets_copies),
 		TEST(a_pass_defers_unsettled_files_once_the_freeze_has_ended),
 		TEST(volumes_that_leave_the_order_leave_the_snapshot),
 		TEST(a_mount_point_is_refused),

@@ -20,7 +20,7 @@ struct pass {
 };
 
 static const struct pass *script;
-static char events[64]; /* Live, Wait, Freeze, Pass while frozen, Thaw, Save, Remove, Done */
+static char events[64]; /* Live, Again, Wait, Freeze, Pass while frozen, Thaw, Save, Remove, Done */
 static int thaw_status, status;
 static unsigned busy_freezes, busy_thaws; /* how many more return -EBUSY */
 static struct err error;
@@ -62,7 +62,7 @@ struct writers_freeze *wrap_engine_writers_freeze(struct engine *engine,
 WRAP(mirror_pass);
 int wrap_mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 {
-	(void)note(thaw_ms ? "P" : "L");
+	(void)note(thaw_ms ? "P" : m->skip_sync ? "A" : "L");
 	m->lacks_reflinks = true;
 	m->work_done = script->done;
 	m->work_deferred = script->deferred;
@@ -110,17 +110,19 @@ static const char *take(const struct pass *passes, bool cancel)
 
 static void live_passes_are_repeated_while_that_helps(void **state)
 {
-	struct pass shrinking[LIMIT_SNAPSHOT_PASSES + 1] = {0};
+	struct pass shrinking[LIMIT_SNAPSHOT_PASSES + 2] = {0};
 
 	assert_string_equal(take((struct pass[2]){{.done = 1}}, false), "LFPTSD");
 	assert_int_equal(status, 0);
 	assert_string_equal(take((struct pass[3]){{.deferred = GB}, {.deferred = GB}}, false),
 			    "LWLFPTSD");
-	assert_string_equal(take((struct pass[3]){{.done = GB}, {.done = 2 * GB}}, false),
-			    "LLFPTSD");
+	assert_string_equal(take((struct pass[3]){{.done = GB}}, false), "LAFPTSD");
+	assert_string_equal(
+		take((struct pass[4]){{.done = GB}, {.deferred = GB}, {.done = 2 * GB}}, false),
+		"LALFPTSD");
 	for (size_t i = 0; i < ARRAY_LEN(shrinking); i++)
 		shrinking[i].done = GB >> i;
-	assert_int_equal(strspn(take(shrinking, false), "L"), LIMIT_SNAPSHOT_PASSES);
+	assert_int_equal(strspn(take(shrinking, false), "LA"), LIMIT_SNAPSHOT_PASSES + 1);
 }
 
 static void a_pause_that_is_too_short_fails_and_names_the_remedies(void **state)
