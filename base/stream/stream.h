@@ -136,6 +136,8 @@ uv_loop_t *stream_hub_loop(const struct stream_hub *h);
 /* Return the numbers of open streams and of handshakes in progress, in both directions. */
 size_t stream_hub_count(const struct stream_hub *h);
 size_t stream_hub_handshakes(const struct stream_hub *h);
+/* Returns whether connections wait for a handshake, or sessions have long waited for their turn. */
+bool stream_hub_is_behind(const struct stream_hub *h);
 /*
  * Calls `fn` for each open stream to `node_id`, or for all if that is NULL, until `fn` returns
  * false. `fn` may close any stream.
@@ -243,6 +245,8 @@ void stream_abort(struct stream *s);
  * so only a host that is down or partitioned stays silent.
  */
 uint32_t stream_silence_ms(const struct stream *s);
+/* Returns how long ago the peer's daemon last sent something, as far as this one has read. */
+uint64_t stream_idle_ms(const struct stream *s);
 
 /*
  * The result of probing a host. A refused connection proves its presence just as an accepted one.

@@ -82,7 +82,16 @@ void stream_mark_dirty(struct stream *s)
 	if (!h->dirty && !h->dirty_sessions)
 		(void)uv_idle_start(&h->idle, hub_flush);
 	s->dirty = stream_is_served_session(s) ? &h->dirty_sessions : &h->dirty;
+	s->dirty_ms = uv_now(h->loop);
 	DL_APPEND2(*s->dirty, s, dirty_prev, dirty_next);
+}
+
+bool stream_hub_is_behind(const struct stream_hub *h)
+{
+	if (h->slots >= LIMIT_HANDSHAKES && listeners_waiting(h))
+		return true;
+	return h->dirty_sessions &&
+	       uv_now(h->loop) - h->dirty_sessions->dirty_ms > LIMIT_SESSION_WAIT_MS;
 }
 
 /* Closes a stream that missed its deadline or, if `slow`, stalled while others were waiting. */

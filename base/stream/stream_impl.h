@@ -83,6 +83,7 @@ struct stream {
 	unsigned writes; /* writes in flight because the socket buffer is full */
 	struct frame_reader reader;
 
+	uint64_t dirty_ms;      /* loop time at which it joined `*dirty` */
 	uint64_t deadline_ms;   /* loop time; valid while in hub->timed */
 	int64_t until_ns;       /* wall time at which an open stream expires */
 	uint64_t idle_since_ms; /* loop time of the last input or handshake job, to detect stalls */

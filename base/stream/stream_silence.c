@@ -10,16 +10,27 @@
 
 #include "base/mem.h"
 
+static bool tcp_info_read(const uv_tcp_t *tcp, struct tcp_info *ret)
+{
+	socklen_t n = sizeof *ret;
+	int fd;
+
+	return uv_fileno((const uv_handle_t *)tcp, &fd) == 0 &&
+	       getsockopt(fd, IPPROTO_TCP, TCP_INFO, ret, &n) == 0;
+}
+
 uint32_t stream_silence_ms(const struct stream *s)
 {
 	struct tcp_info info = {0};
-	socklen_t n = sizeof info;
-	int fd;
 
-	if (s->state != STREAM_OPEN || uv_fileno((const uv_handle_t *)&s->tcp, &fd) < 0 ||
-	    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) < 0)
+	if (s->state != STREAM_OPEN || !tcp_info_read(&s->tcp, &info))
 		return 0;
 	return MIN_OF(info.tcpi_last_ack_recv, info.tcpi_last_data_recv);
+}
+
+uint64_t stream_idle_ms(const struct stream *s)
+{
+	return uv_now(s->hub->loop) - s->idle_since_ms;
 }
 
 struct stream_probe {
@@ -65,9 +76,14 @@ static void on_connected(uv_connect_t *connect, int status)
 		probe_end(p, STREAM_UNASKED);
 }
 
+/* After a long iteration, timers fire before the loop learns of a response that came in time. */
 static void on_timeout(uv_timer_t *timer)
 {
-	probe_end(timer->data, STREAM_ABSENT);
+	struct stream_probe *p = timer->data;
+	struct tcp_info info = {0};
+
+	if (!tcp_info_read(&p->tcp, &info) || info.tcpi_state == TCP_SYN_SENT)
+		probe_end(p, STREAM_ABSENT);
 }
 
 struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uint32_t timeout_ms,
@@ -83,6 +99,7 @@ struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uin
 	(void)uv_timer_init(h->loop, &p->timer);
 	p->tcp.data = p->timer.data = p->connect.data = p;
 	p->handles = 2;
+	uv_update_time(h->loop); /* a long iteration must not shorten the timeout */
 	(void)uv_timer_start(&p->timer, on_timeout, timeout_ms, 0);
 	if (uv_tcp_connect(&p->connect, &p->tcp, (struct sockaddr *)&a, on_connected) < 0) {
 		probe_end(p, STREAM_UNASKED);

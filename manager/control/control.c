@@ -95,6 +95,9 @@ static const struct field control_request_fields[] = {
 	FIELD_PTR(T, 230, source, NULL, 0, restore_source),
 	FIELD_BOOL(T, 231, foreign, NULL, 0),
 	FIELD_PTR(T, 270, dns_zone, NULL, 0, dns_zone_status),
+	FIELD_BOOL(T, 280, overloaded, NULL, 0),
+	FIELD_STRS(T, 281, deferred, NULL, 0),
+	FIELD_STRS(T, 282, due, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));

@@ -151,6 +151,10 @@ struct control_request {
 	 * just stopped responding, and manager hosts that do respond.
 	 */
 	struct strs silent, suspected, present;
+	bool overloaded; /* NODES_ALIVE: manager `id` is too busy to hear its agents in time */
+	/* NODES_LOST: further lost nodes, which keep their tasks for now; those that do so no more
+	 */
+	struct strs deferred, due;
 	/* NODE_SEEN with a description: the host's identity (struct stream_machine) */
 	uint64_t host;
 	/*

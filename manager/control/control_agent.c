@@ -17,6 +17,10 @@
 #include "model/swarm/proxy.h"
 #include "model/swarm/status_codes.h"
 
+#define NODE_IS_LOST "heartbeat failure"
+#define NODE_IS_DEFERRED \
+	"; many nodes were lost at once, so its tasks are replaced later, or when you drain it"
+
 /*
  * Returns true if the report is newer than the stored status. States only advance, and reports of
  * the same state are ordered by timestamp. So a batch is idempotent, even if it arrives through two
@@ -236,22 +240,40 @@ static void node_state_set(struct control *c, const struct node *old, enum node_
 
 	n->status.state = state;
 	str_set(&n->status.message, message);
-	if (state == NODE_DOWN)
+	changes_update(c->out, &old->o, &n->o, c->now_ns);
+}
+
+static void node_lose(struct control *c, const struct node *old, bool deferred)
+{
+	struct node *n;
+
+	if (!changes_fit(c->out)) /* the leader repeats the request for the rest */
+		return;
+	n = object_clone(&old->o);
+	if (old->status.state != NODE_DOWN)
 		n->down = (struct clock_stamp){c->now_ns, c->clock};
+	n->status.state = NODE_DOWN;
+	if (deferred)
+		node_deferred_set(&n->status, NODE_IS_LOST NODE_IS_DEFERRED);
+	else
+		str_set(&n->status.message, NODE_IS_LOST);
 	changes_update(c->out, &old->o, &n->o, c->now_ns);
 }
 
 int control_nodes_lost(struct control *c, const struct control_request *r, struct err *e)
 {
-	(void)e;
-	STRS_EACH (id, &r->ids) {
-		const struct node *n = store_node(c->view, id);
+	const struct node *n;
 
-		if (!changes_fit(c->out)) /* the leader repeats the request for the rest */
-			break;
-		if (n && n->status.state != NODE_DOWN)
-			node_state_set(c, n, NODE_DOWN, "heartbeat failure");
-	}
+	(void)e;
+	STRS_EACH (id, &r->due)
+		if ((n = store_node(c->view, id)) && node_is_deferred(&n->status))
+			node_lose(c, n, false);
+	STRS_EACH (id, &r->ids)
+		if ((n = store_node(c->view, id)) && n->status.state != NODE_DOWN)
+			node_lose(c, n, false);
+	STRS_EACH (id, &r->deferred)
+		if ((n = store_node(c->view, id)) && n->status.state != NODE_DOWN)
+			node_lose(c, n, true);
 	return 0;
 }
 

@@ -24,6 +24,7 @@
 #include "manager/rules/service_spec.h"
 #include "model/service/deployment_rules.h"
 #include "model/service/mount.h"
+#include "model/swarm/status_codes.h"
 #include "model/value/labels.h"
 
 /* Logs why the task is shut down, followed by `next`. */
@@ -188,11 +189,12 @@ static void earlier_iteration_step(struct controller_step *step, const struct ta
 }
 
 /*
- * A node is marked down after a few seconds of silence, which is too soon to abandon the data in a
- * local volume. Returns whether the task stays on its node for now.
+ * Returns whether the task stays on its node for now, although that is down. A deferred node waits
+ * for its turn (manager/liveness). And a node is marked down after a few seconds of silence, which
+ * is too soon to abandon the data in a local volume.
  */
-static bool volume_wait(struct controller_restart *c, const struct controller_step *step,
-			const struct task *t)
+static bool down_node_wait(struct controller_restart *c, const struct controller_step *step,
+			   const struct task *t)
 {
 	const struct node *n = t->node ? store_node(step->store, t->node) : NULL;
 	const struct template *tpl;
@@ -201,6 +203,8 @@ static bool volume_wait(struct controller_restart *c, const struct controller_st
 	if (!n || n->status.state != NODE_DOWN || n->spec.availability == AVAILABILITY_DRAIN ||
 	    task_state_final(t->status.state))
 		return false;
+	if (node_is_deferred(&n->status))
+		return true;
 	until = n->o.updated + LIMIT_VOLUME_WAIT_MS * NS_PER_MS;
 	tpl = store_template(step->store, t->service, t->template_version);
 	if (step->now_ns >= until || !tpl || !mounts_local_volume(&tpl->spec))
@@ -290,7 +294,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		drain_older_step(c, step, slot, svc, t);
 		return;
 	}
-	if (volume_wait(c, step, t) || withheld_replace(c, step, slot, svc, t))
+	if (down_node_wait(c, step, t) || withheld_replace(c, step, slot, svc, t))
 		return;
 	if (relocation_drains(step->store, svc, t)) {
 		drain_task_step(c, step, slot, svc, t);

@@ -15,8 +15,11 @@
 #include "base/limits/swarm/liveness.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/liveness/replacement_rate.h"
 #include "manager/liveness/stall.h"
+#include "model/swarm/status_codes.h"
 
+#define LATE_BEATS 2
 #define LOST_BEATS 3
 #define LOST_BEATS_NEW_LEADER 6
 #define REPORT_BEATS 2 /* a healthy follower reports at least once in this many periods */
@@ -39,7 +42,7 @@ struct seen {
 	uint64_t suspect_ms;  /* likewise, for a silence that is only long enough to be suspect */
 	uint64_t present_ms;  /* when another manager last reported that its host responds */
 	uint64_t reported_ms; /* for a manager: when its latest report arrived */
-	bool reporter_lost;   /* its manager has stopped reporting since its last heartbeat */
+	bool returning; /* since its last heartbeat, it may have had to find another manager */
 	bool silence_due, suspect_due; /* to be reported to the leader */
 	int64_t down_ns;               /* cluster time at which it went down; 0 if it is not down */
 	UT_hash_handle hh;
@@ -50,6 +53,8 @@ struct scan {
 	char after[ID_CLUSTER_LEN + 1]; /* the last node scanned; empty at the start */
 	struct strs lost, orphans;      /* nodes that missed heartbeats; nodes down for a day */
 	struct strs silent;             /* nodes whose hosts do not respond */
+	struct strs deferred;           /* down nodes whose tasks wait to be replaced */
+	size_t late;                    /* nodes that are not down, and have missed LATE_BEATS */
 	size_t suspected, others;       /* suspect nodes; all other nodes that are not down */
 };
 
@@ -61,14 +66,19 @@ struct liveness {
 	uint64_t led_until_ms;        /* when its leadership ended; 0 if it has not */
 	struct world_timer timer;
 	struct stall_watch stall;
-	uint64_t since_ms;    /* on the leader: missed heartbeats count from here */
-	uint64_t returned_ms; /* when a node was last heard from that had to find a manager */
+	uint64_t since_ms;      /* on the leader: missed heartbeats count from here */
+	uint64_t returned_ms;   /* when a node was last heard from that had to find a manager */
+	uint64_t overloaded_ms; /* when this manager was last overloaded; 0 if never */
+	uint64_t follower_behind_ms; /* when a follower was, or could not report; 0 if never */
+	struct replacement_rate replacements;
 	/* Between these times, a node that has not been heard from since `heard_ms` is absent. */
 	struct {
 		uint64_t from_ms, until_ms, heard_ms;
 	} absence;
 	bool soon;           /* the timer is set to SOON_MS */
 	bool self_suspected; /* most hosts went silent, and some still are */
+	bool many_late;      /* the last scan found more than LIMIT_LOST_AT_ONCE late nodes */
+	bool overload_due;   /* to be reported to the leader */
 	bool more_lost;      /* the last request to mark nodes down was full */
 	struct scan scan;
 	struct manager_call *losing, *orphaning; /* requests in flight */
@@ -143,11 +153,11 @@ static void timer_soon(struct liveness *l)
 
 static void seen_touch(struct liveness *l, struct seen *s, const char *via)
 {
-	if (s->reporter_lost || s->at_ms < l->since_ms)
+	if (s->returning || s->at_ms < l->since_ms)
 		l->returned_ms = liveness_now_ms(l);
 	s->at_ms = liveness_now_ms(l);
 	s->silent_ms = s->suspect_ms = 0;
-	s->reporter_lost = s->disconnected = false;
+	s->returning = s->disconnected = false;
 	s->silence_due = s->suspect_due = false;
 	(void)snprintf(s->via, sizeof s->via, "%s", str_or_empty(via));
 }
@@ -228,6 +238,28 @@ void liveness_disconnected(struct liveness *l, const char *node)
 		s->disconnected = true;
 }
 
+void liveness_overloaded(struct liveness *l)
+{
+	uint64_t now = liveness_now_ms(l);
+
+	if (!l->overloaded_ms ||
+	    now - l->overloaded_ms > LOST_BEATS_NEW_LEADER * liveness_beat_ms(l))
+		log_info("this manager is overloaded; nodes get more time for their heartbeats "
+			 "until it has caught up");
+	l->overloaded_ms = now;
+	if (l->leading)
+		l->since_ms = now;
+	else
+		l->overload_due = true;
+}
+
+void liveness_follower_behind(struct liveness *l, uint64_t ago_ms)
+{
+	uint64_t now = liveness_now_ms(l);
+
+	l->follower_behind_ms = MAX_OF(l->follower_behind_ms, now - MIN_OF(ago_ms, now));
+}
+
 void liveness_report(struct liveness *l, const struct control_request *r)
 {
 	const char *via = str_or_empty(r->id);
@@ -235,6 +267,8 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 
 	if (strlen(via) == ID_CLUSTER_LEN)
 		seen_get(l, via)->reported_ms = liveness_now_ms(l);
+	if (r->overloaded)
+		liveness_follower_behind(l, 0);
 	STRS_EACH (node, &r->ids) {
 		if (strlen(node) != ID_CLUSTER_LEN)
 			continue;
@@ -261,10 +295,12 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 static void report_send(struct liveness *l)
 {
 	struct control_request r = {.op = CONTROL_NODES_ALIVE,
-				    .id = (char *)(uintptr_t)manager_self(l->manager)};
+				    .id = (char *)(uintptr_t)manager_self(l->manager),
+				    .overloaded = l->overload_due};
 	struct seen *s, *next;
 	uint64_t old = 10 * LOST_BEATS_NEW_LEADER * liveness_beat_ms(l);
 
+	l->overload_due = false;
 	HASH_ITER (hh, l->seen, s, next) {
 		if (s->silence_due)
 			strs_add(&r.silent, s->node);
@@ -284,7 +320,7 @@ static void report_send(struct liveness *l)
 			free(s);
 		}
 	}
-	if (r.ids.n || r.silent.n || r.suspected.n)
+	if (r.ids.n || r.silent.n || r.suspected.n || r.overloaded)
 		(void)manager_control(l->manager, &r, NULL, NULL);
 	strs_done(&r.ids);
 	strs_done(&r.silent);
@@ -300,16 +336,45 @@ static bool reporter_is_silent(struct liveness *l, const struct seen *s)
 	       liveness_now_ms(l) - via->reported_ms > REPORT_BEATS * liveness_beat_ms(l);
 }
 
+static bool is_fresh(struct liveness *l, uint64_t at_ms)
+{
+	return at_ms && liveness_now_ms(l) - at_ms <= SILENCE_LASTS_MS;
+}
+
+static bool is_suspect(struct liveness *l, const struct seen *s)
+{
+	return s && !is_fresh(l, s->present_ms) &&
+	       (is_fresh(l, s->silent_ms) || is_fresh(l, s->suspect_ms));
+}
+
 /*
  * Returns whether a node that has had to find a manager since `from_ms` has run out of time. The
- * handshakes of thousands of agents can take long, so the time is extended while others arrive.
+ * handshakes of thousands of agents can take long, so the time is extended while others arrive,
+ * and begins again for as long as a follower is behind.
  */
 static bool return_is_overdue(struct liveness *l, uint64_t from_ms)
 {
 	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
-	bool arriving = now - l->returned_ms <= beat;
 
-	return now - from_ms > (arriving ? LIMIT_RETURN_BEATS : LOST_BEATS_NEW_LEADER) * beat;
+	if (now - from_ms > LIMIT_RETURN_BEATS * beat)
+		return true;
+	return now - l->returned_ms > beat &&
+	       now - MAX_OF(from_ms, l->follower_behind_ms) > LOST_BEATS_NEW_LEADER * beat;
+}
+
+static bool is_late(struct liveness *l, const struct seen *s)
+{
+	return liveness_now_ms(l) - s->at_ms > LATE_BEATS * liveness_beat_ms(l);
+}
+
+/*
+ * Returns whether the node is probably looking for a manager: its own has failed, a follower has
+ * been behind, or many nodes are late together and its host is not known to be silent.
+ */
+static bool may_be_returning(struct liveness *l, const struct seen *s)
+{
+	return reporter_is_silent(l, s) || (is_late(l, s) && (l->follower_behind_ms > s->at_ms ||
+							      (l->many_late && !is_suspect(l, s))));
 }
 
 static bool liveness_node_is_lost(struct liveness *l, const struct node *n, struct seen *s)
@@ -323,21 +388,8 @@ static bool liveness_node_is_lost(struct liveness *l, const struct node *n, stru
 	/* it was heard from while UNKNOWN was being committed */
 	if (n->status.state == NODE_UNKNOWN)
 		node_revive(l, n->o.id);
-	/* If its manager has failed, the agent needs time to notice and move to another. */
-	s->reporter_lost = s->reporter_lost || reporter_is_silent(l, s);
-	return s->reporter_lost ? return_is_overdue(l, s->at_ms)
-				: now - s->at_ms > LOST_BEATS * beat;
-}
-
-static bool is_fresh(struct liveness *l, uint64_t at_ms)
-{
-	return at_ms && liveness_now_ms(l) - at_ms <= SILENCE_LASTS_MS;
-}
-
-static bool is_suspect(struct liveness *l, const struct seen *s)
-{
-	return s && !is_fresh(l, s->present_ms) &&
-	       (is_fresh(l, s->silent_ms) || is_fresh(l, s->suspect_ms));
+	s->returning = s->returning || may_be_returning(l, s);
+	return s->returning ? return_is_overdue(l, s->at_ms) : now - s->at_ms > LOST_BEATS * beat;
 }
 
 static bool liveness_is_other(struct liveness *l, const struct node *n)
@@ -428,14 +480,15 @@ static void orphaned_done(void *arg, int status, const struct control_answer *an
 	l->orphaning = NULL;
 }
 
-static bool node_has_live_tasks(struct liveness *l, const char *node)
+/* Returns whether the node has a task that has not ended, and with `wanted`, is to keep running. */
+static bool node_has_live_tasks(struct liveness *l, const char *node, bool wanted)
 {
 	const struct task *t;
 	struct store_walk w;
 
 	store_walk_node_tasks(&w, manager_store(l->manager), node);
 	while ((t = store_walk_next(&w)))
-		if (!task_state_final(t->status.state))
+		if (!task_state_final(t->status.state) && (!wanted || task_is_wanted(t)))
 			return true;
 	return false;
 }
@@ -456,7 +509,7 @@ static bool node_is_given_up(struct liveness *l, const struct node *n, struct se
 		s->down_ns = n->o.updated;
 	return now_ns > clock_stamp_after(&n->down, s->down_ns, ORPHAN_NS,
 					  manager_clock_mark(l->manager, now_ns)) &&
-	       node_has_live_tasks(l, n->o.id);
+	       node_has_live_tasks(l, n->o.id, false);
 }
 
 static void scan_clear(struct scan *scan)
@@ -464,6 +517,7 @@ static void scan_clear(struct scan *scan)
 	strs_done(&scan->lost);
 	strs_done(&scan->orphans);
 	strs_done(&scan->silent);
+	strs_done(&scan->deferred);
 	*scan = (struct scan){0};
 }
 
@@ -475,6 +529,9 @@ static void node_scan(struct liveness *l, const struct node *n, int64_t now_ns)
 		s = seen_get(l, n->o.id);
 		s->found_ms = liveness_now_ms(l);
 	}
+	l->scan.late += n->status.state != NODE_DOWN && is_late(l, s);
+	if (node_is_deferred(&n->status) && l->scan.deferred.n < LIMIT_NODES_LOST)
+		strs_add(&l->scan.deferred, n->o.id);
 	if (liveness_node_is_lost(l, n, s)) {
 		if (l->losing || l->scan.lost.n == LIMIT_NODES_LOST)
 			return; /* a later scan finds it again */
@@ -503,18 +560,46 @@ static bool scan_continue(struct liveness *l)
 	return !n;
 }
 
+/* Returns whether the lost node's tasks may be replaced now, and counts it if so. */
+static bool replacement_admit(struct liveness *l, const char *node)
+{
+	return !node_has_live_tasks(l, node, true) ||
+	       replacement_rate_take(&l->replacements, liveness_now_ms(l), liveness_beat_ms(l),
+				     store_count(manager_store(l->manager), KIND_NODE));
+}
+
+/* Marks the lost nodes down. Those that were deferred earlier are the first to be replaced. */
+static void lost_nodes_mark(struct liveness *l)
+{
+	struct control_request r = {.op = CONTROL_NODES_LOST};
+
+	STRS_EACH (id, &l->scan.deferred)
+		if (replacement_admit(l, id))
+			strs_add(&r.due, id);
+	STRS_EACH (id, &l->scan.lost)
+		strs_add(replacement_admit(l, id) ? &r.ids : &r.deferred, id);
+	if (r.deferred.n)
+		log_warn("many nodes were lost at once, so the tasks of %zu of them are replaced "
+			 "later; drain a node to replace its tasks now",
+			 r.deferred.n);
+	if (l->scan.lost.n || r.due.n) {
+		l->more_lost = l->scan.lost.n == LIMIT_NODES_LOST;
+		l->losing = manager_control(l->manager, &r, liveness_lost_done, l);
+	}
+	strs_done(&r.ids);
+	strs_done(&r.deferred);
+	strs_done(&r.due);
+}
+
 static void scan_finish(struct liveness *l)
 {
-	struct control_request lost = {.op = CONTROL_NODES_LOST};
 	struct control_request orphans = {.op = CONTROL_TASKS_ORPHANED};
 
+	l->many_late = l->scan.late > LIMIT_LOST_AT_ONCE;
 	silent_hosts_mark(l);
-	lost.ids = l->scan.lost; /* borrowed */
-	orphans.ids = l->scan.orphans;
-	if (lost.ids.n && !l->losing) {
-		l->more_lost = lost.ids.n == LIMIT_NODES_LOST;
-		l->losing = manager_control(l->manager, &lost, liveness_lost_done, l);
-	}
+	if (!l->losing)
+		lost_nodes_mark(l);
+	orphans.ids = l->scan.orphans; /* borrowed */
 	if (orphans.ids.n && !l->orphaning)
 		l->orphaning = manager_control(l->manager, &orphans, orphaned_done, l);
 	scan_clear(&l->scan);

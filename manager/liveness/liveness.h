@@ -8,8 +8,9 @@
  * - The tasks of a node that has been down for a day are orphaned.
  * - The previous leader is UNKNOWN until it is heard from, so it gets no new tasks.
  * - Other nodes are absent until a new leader hears from them, and new tasks avoid them.
- * - Time during which the leader, or the follower with a node's session, was stalled does not count
- *   against the node.
+ * - Time during which a manager was stalled or overloaded does not count against a node.
+ * - If many nodes are lost at once, they get more time, and their tasks are replaced at a limited
+ *   rate.
  */
 #pragma once
 
@@ -50,5 +51,9 @@ void liveness_left(struct liveness *l, const char *node);
  * manager, other than the node itself, was the last to hear from the node.
  */
 void liveness_silent(struct liveness *l, const char *node, uint64_t ms);
+/* Records that this manager is overloaded right now (overload.h). */
+void liveness_overloaded(struct liveness *l);
+/* Records on the leader that, `ago_ms` ago, a running follower could not pass heartbeats on. */
+void liveness_follower_behind(struct liveness *l, uint64_t ago_ms);
 /* Handles a follower's report (CONTROL_NODES_ALIVE) on the leader. */
 void liveness_report(struct liveness *l, const struct control_request *r);

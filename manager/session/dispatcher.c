@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/id.h"
+#include "base/limits/swarm/liveness.h"
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -258,11 +259,19 @@ static void dispatcher_check_fire(struct world_timer *t)
 	uint64_t usage_ms = usage_period_ms(manager_store(d->manager));
 	bool digest = now - d->last_digest_ms > DIGEST_MS;
 	bool stalled = stall_measure(&d->stall, now) > 0, alert = d->alert;
+	bool cannot_report = d->unreported_from_ms &&
+			     now - d->unreported_from_ms >
+				     LIMIT_UNREPORTED_BEATS * liveness_beat_ms(d->liveness);
 	struct session *s, *next;
 	struct err e = ERR_INIT;
 	int rc = manager_readable(d->manager, &e);
 
 	stall_expect(&d->stall, now, CHECK_MS);
+	if (overload_sample(&d->overload, now, CHECK_MS,
+			    stream_hub_is_behind(manager_hub(d->manager)))) {
+		liveness_overloaded(d->liveness);
+		stalled = true;
+	}
 	if (rc == 0)
 		d->leaderless_from_ms = 0;
 	else if (!d->leaderless_from_ms)
@@ -277,6 +286,9 @@ static void dispatcher_check_fire(struct world_timer *t)
 			s->last_beat_ms = now;
 		if (d->leaderless_from_ms && now - d->leaderless_from_ms >= LEADERLESS_MS)
 			stream_close(s->stream, rc, e.msg);
+		else if (cannot_report)
+			stream_close(s->stream, -EHOSTUNREACH,
+				     "this manager cannot pass heartbeats on to the leader");
 		else if (now - s->last_beat_ms > silence)
 			stream_close(s->stream, -ETIMEDOUT, "no heartbeat");
 		else if (digest && s->nets)

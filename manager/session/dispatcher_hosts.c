@@ -87,6 +87,53 @@ static void present_report(struct dispatcher *d, const struct raft_member *v, si
 	strs_done(&r.present);
 }
 
+struct link_survey {
+	const char *node;
+	bool has_control;
+	uint64_t raft_idle_ms;
+};
+
+static void link_survey_add(struct stream *s, void *data)
+{
+	struct link_survey *survey = data;
+
+	if (strcmp(stream_peer(s)->node_id, survey->node) != 0)
+		return;
+	if (stream_peer(s)->purpose == STREAM_CONTROL)
+		survey->has_control = true;
+	else
+		survey->raft_idle_ms = MIN_OF(survey->raft_idle_ms, stream_idle_ms(s));
+}
+
+/*
+ * Returns whether the manager `node` has a Raft stream with this one but no control stream, and in
+ * `ret_idle_ms` how long ago it last used it. That happens after an election, for as long as either
+ * is too busy for a handshake. The follower then cannot report the heartbeats that it receives.
+ */
+static bool control_stream_is_missing(struct dispatcher *d, const char *node, uint64_t *ret_idle_ms)
+{
+	struct link_survey survey = {.node = node, .raft_idle_ms = UINT64_MAX};
+
+	stream_hub_each_link(manager_hub(d->manager), link_survey_add, &survey);
+	*ret_idle_ms = survey.raft_idle_ms;
+	return !survey.has_control && survey.raft_idle_ms != UINT64_MAX;
+}
+
+static void control_streams_check(struct dispatcher *d, const struct raft_member *v, size_t n)
+{
+	const char *leader = manager_leader(d->manager);
+	bool leading = manager_is_leading(d->manager);
+	uint64_t idle_ms;
+
+	for (size_t i = 0; leading && i < n; i++)
+		if (control_stream_is_missing(d, v[i].node, &idle_ms))
+			liveness_follower_behind(d->liveness, idle_ms);
+	if (leading || !leader || !control_stream_is_missing(d, leader, &idle_ms))
+		d->unreported_from_ms = 0;
+	else if (!d->unreported_from_ms)
+		d->unreported_from_ms = dispatcher_now_ms(d);
+}
+
 /* Every manager monitors the others, so a new leader knows how long the old one has been silent. */
 static void managers_poll(struct dispatcher *d)
 {
@@ -94,6 +141,7 @@ static void managers_poll(struct dispatcher *d)
 	const struct raft_member *v;
 	size_t n = raft_node_members(manager_raft(d->manager), &v);
 
+	control_streams_check(d, v, n);
 	if (n < 2)
 		return;
 	for (size_t i = 0; i < n; i++) {

@@ -14,6 +14,7 @@
 #include "manager/session/draining.h"
 #include "manager/liveness/hosts.h"
 #include "manager/liveness/liveness.h"
+#include "manager/liveness/overload.h"
 #include "manager/liveness/stall.h"
 #include "model/swarm/task_spec.h"
 
@@ -209,6 +210,8 @@ struct dispatcher {
 	uint64_t flush_at_ms;        /* when `flush` fires; 0 if it is not running */
 	uint64_t leaderless_from_ms; /* since when there has been no leader; 0 if there is one */
 	uint64_t last_digest_ms;
+	uint64_t unreported_from_ms; /* since when it cannot report to its leader, or 0 */
+	struct overload_watch overload;
 	struct stall_watch stall;
 	struct dispatcher_trust trust;
 	struct dispatcher_origin origin;

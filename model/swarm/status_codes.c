@@ -68,6 +68,7 @@ enum exit_cause exit_cause_of(const struct task_exit *x)
 /* ---- Nodes and schedules ---- */
 
 #define NODE_CODE_LEFT 1
+#define NODE_CODE_DEFERRED 2
 
 /*
  * Returns the stored form of a code: the code in the low byte, below a hash (FNV-1a) of its
@@ -99,6 +100,17 @@ bool node_has_left(const struct node_status *s)
 {
 	return s->state == NODE_DOWN && (code_read(s->code, s->message) == NODE_CODE_LEFT ||
 					 str_same(s->message, RELEASED_NODE_LEFT));
+}
+
+void node_deferred_set(struct node_status *s, const char *message)
+{
+	s->code = code_bind(NODE_CODE_DEFERRED, message);
+	str_set(&s->message, message);
+}
+
+bool node_is_deferred(const struct node_status *s)
+{
+	return s->state == NODE_DOWN && code_read(s->code, s->message) == NODE_CODE_DEFERRED;
 }
 
 void schedule_skip_set(struct job_schedule *s, enum schedule_skip skip, const char *decision)

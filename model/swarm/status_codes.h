@@ -24,6 +24,10 @@ enum exit_cause exit_cause_of(const struct task_exit *x);
 void node_left_set(struct node_status *s, const char *message);
 /* Returns whether the node is down because it has left the swarm. */
 bool node_has_left(const struct node_status *s);
+/* Defers the replacement of a lost node's tasks, until its message changes. */
+void node_deferred_set(struct node_status *s, const char *message);
+/* Returns whether the node is down, but keeps its tasks for now because many nodes were lost. */
+bool node_is_deferred(const struct node_status *s);
 
 /* Why the latest decision of a job's schedule started no run. These numbers are stored. */
 enum schedule_skip {

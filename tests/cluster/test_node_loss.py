@@ -43,6 +43,44 @@ def test_a_stalled_manager_replaces_no_task_on_a_healthy_worker(make_cluster, ma
 
 
 @pytest.mark.slow
+def test_the_tasks_of_many_lost_nodes_are_replaced_one_node_at_a_time(make_cluster):
+    beat_s, at_once, workers = 2, 3, 7
+    swarm = make_cluster(1, workers)
+    swarm.update("m1", "/swarm", {"Dispatcher": {"HeartbeatPeriod": beat_s * 10**9}})
+    succeed(swarm, "m1", "node", "update", "--availability", "pause", "m1")
+    create(swarm, "web", "--replicas", str(workers))
+    swarm.wait_running("m1", "web", workers)
+    before = {node: running(swarm, node) for node in swarm.workers}
+    assert all(before.values())
+    succeed(swarm, "m1", "node", "update", "--availability", "active", "m1")
+
+    def down():
+        return {n["Description"]["Hostname"]: n["Status"]["Message"] for n in swarm.get("m1", "/nodes")
+                if n["Status"]["State"] == "down"}
+
+    def allowed():
+        """Many late nodes get six heartbeats, less the one before the pause."""
+        return at_once + (time.monotonic() - begin - 5 * beat_s) / (2 * beat_s)
+
+    begin = time.monotonic()
+    swarm.tool("pause", *swarm.workers)
+    wait_for("all workers are down", lambda: len(down()) == workers, 60)
+    waiting = sorted((n for n, message in down().items() if "replaced later" in message), key=swarm.node_id)
+    assert workers - len(waiting) <= allowed()
+    if waiting:  # the operator need not wait, even for the last one
+        succeed(swarm, "m1", "node", "update", "--availability", "drain", waiting[-1])
+    wait_for("the first tasks are replaced", lambda: len(running(swarm, "m1")) > at_once)
+    swarm.tool("resume", *swarm.workers)
+    wait_for("all workers are back", lambda: not down())
+    limit = allowed() + 1
+    wait_for("the replaced tasks have stopped", lambda: len(running(swarm, "m1", *swarm.workers)) == workers
+             and len(swarm.wait_running("m1", "web", workers)) == workers)
+    kept = [node for node in swarm.workers if running(swarm, node) == before[node]]
+    assert workers - len(kept) <= limit
+    assert set(kept) <= set(waiting[:-1])
+
+
+@pytest.mark.slow
 def test_a_task_with_a_volume_moves_later_than_a_stateless_one(make_cluster):
     swarm = make_cluster(1, 3)
     for node in ("m1", "w2", "w3"):

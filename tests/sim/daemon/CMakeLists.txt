@@ -26,7 +26,7 @@ foreach(call dir_remove log_line swarm_address_towards swarm_address_is_here raf
 		swarm_lock_certified rotate_plan changes_update changes_delete worker_assigned_version
 		session_confirm_defers position_precedes work_history_error prediction_step
 		controller_holds_event controller_may_restart images_are_available
-		prediction_scarce_images liveness_detection_ms)
+		prediction_scarce_images liveness_detection_ms overload_sample)
 	target_link_options(shoal-sim-daemon PRIVATE
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()

@@ -36,6 +36,7 @@ static const char *const names[FLAWS] = {
 	[FLAW_COPY_TAKES_OVER] = "copy-takes-over",
 	[FLAW_REMOVED_LEADS] = "removed-leads",
 	[FLAW_STALL_KILLS] = "stall-kills",
+	[FLAW_OVERLOAD_KILLS] = "overload-kills",
 	[FLAW_TAKEOVER_RIVAL] = "takeover-rival",
 	[FLAW_PROMOTED_PLAIN] = "promoted-plain",
 	[FLAW_ROOT_KEY_STAYS] = "root-key-stays",
@@ -220,6 +221,17 @@ uint64_t __wrap_stall_measure(struct stall_watch *w, uint64_t now_ms)
 	uint64_t ms = __real_stall_measure(w, now_ms);
 
 	return flaw == FLAW_STALL_KILLS ? 0 : ms;
+}
+
+bool __real_overload_sample(struct overload_watch *w, uint64_t now_ms, uint64_t period_ms,
+			    bool queued);
+bool __wrap_overload_sample(struct overload_watch *w, uint64_t now_ms, uint64_t period_ms,
+			    bool queued);
+bool __wrap_overload_sample(struct overload_watch *w, uint64_t now_ms, uint64_t period_ms,
+			    bool queued)
+{
+	return flaw != FLAW_STALL_KILLS && flaw != FLAW_OVERLOAD_KILLS &&
+	       __real_overload_sample(w, now_ms, period_ms, queued);
 }
 
 void __real_swarm_preflight_number(struct swarm_preflight *p, bool take_over);

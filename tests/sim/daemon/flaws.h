@@ -19,6 +19,7 @@ enum flaw {
 	FLAW_COPY_TAKES_OVER,  /* --force-new-cluster takes over, also on a copy */
 	FLAW_REMOVED_LEADS,    /* workers follow a recovery on a removed manager */
 	FLAW_STALL_KILLS,      /* a manager's stall counts against the workers */
+	FLAW_OVERLOAD_KILLS,   /* so does the time in which it is overloaded */
 	FLAW_TAKEOVER_RIVAL,   /* a takeover's generation number is only its backup's plus one */
 	FLAW_PROMOTED_PLAIN,   /* a promoted manager ignores the unlock key in its certificate */
 	FLAW_ROOT_KEY_STAYS,   /* the state keeps a root key that was left to an external CA */

@@ -176,13 +176,16 @@ static void trouble(struct story *s, int steps)
 	}
 }
 
-/* Checks that a stalled manager does not cause any worker's task to be replaced. */
+/* Checks that a stalled or overloaded manager causes no worker's task to be replaced. */
 static void stalls(struct story *s, int steps)
 {
 	struct sim *sim = &s->rig->sim;
 
 	for (int i = 0; i < (steps < 0 ? 2 : steps) && !sim->failure[0]; i++) {
-		fault_manager_stalls(s);
+		if (sim_once_in(sim, 2))
+			fault_manager_stalls(s);
+		else
+			fault_managers_overloaded(s);
 		rig_run(s->rig, sim->now + sim_random(sim, 10000 * SIM_MS));
 	}
 	rig_run(s->rig, sim->now + 20000 * SIM_MS);
@@ -302,6 +305,7 @@ void history_run(const struct history_options *options, struct history_result *r
 			     ? "impact"
 			     : moods[s->mood]; /* set early, in case a signal ends the run */
 	ret->left_out = options->without && strcmp(options->without, ret->about) == 0;
+	ret->left_out |= options->only && strcmp(options->only, ret->about) != 0;
 	if (ret->left_out)
 		return;
 	form(s);

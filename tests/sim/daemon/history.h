@@ -14,6 +14,7 @@ struct history_options {
 	bool trace;
 	bool impact;         /* the history is one of those that impact.h describes */
 	const char *without; /* skip histories of this kind; may be NULL */
+	const char *only;    /* skip histories of all other kinds; may be NULL */
 	const char *folder;  /* an empty directory for the hosts' disks */
 };
 

@@ -5,7 +5,7 @@
  * exactly.
  *
  *   shoal-sim-daemon --seeds A..B [--steps N] [--fault NAME [--expect]]
- *                    [--without KIND] [--trace] [--twice] [--inside] [--impact]
+ *                    [--without KIND | --only KIND] [--trace] [--twice] [--inside] [--impact]
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -31,13 +31,14 @@ struct args {
 	int steps;   /* number of actions and faults; if negative, the seed decides */
 	bool expect; /* the injected bug must be detected: exit 0 at the first seed that it fails */
 	bool trace, twice, inside, impact;
-	const char *without;
+	const char *without, *only;
 	char folder[40];
 };
 
 static const char usage[] =
 	"usage: shoal-sim-daemon --seeds A..B [--steps N] [--fault NAME [--expect]]\n"
-	"                        [--without KIND] [--trace] [--twice] [--inside] [--impact]\n";
+	"                        [--without KIND | --only KIND] [--trace] [--twice] [--inside]\n"
+	"                        [--impact]\n";
 
 static int parse_seeds(const char *text, struct args *a)
 {
@@ -55,11 +56,17 @@ static int parse_seeds(const char *text, struct args *a)
 static int parse(int argc, char **argv, struct args *a)
 {
 	static const struct option options[] = {
-		{"seeds", required_argument, NULL, 's'}, {"steps", required_argument, NULL, 'n'},
-		{"fault", required_argument, NULL, 'f'}, {"expect", no_argument, NULL, 'e'},
-		{"trace", no_argument, NULL, 't'},       {"twice", no_argument, NULL, '2'},
-		{"inside", no_argument, NULL, 'i'},      {"without", required_argument, NULL, 'w'},
-		{"impact", no_argument, NULL, 'm'},      {0},
+		{"seeds", required_argument, NULL, 's'},
+		{"steps", required_argument, NULL, 'n'},
+		{"fault", required_argument, NULL, 'f'},
+		{"expect", no_argument, NULL, 'e'},
+		{"trace", no_argument, NULL, 't'},
+		{"twice", no_argument, NULL, '2'},
+		{"inside", no_argument, NULL, 'i'},
+		{"without", required_argument, NULL, 'w'},
+		{"impact", no_argument, NULL, 'm'},
+		{"only", required_argument, NULL, 'o'},
+		{0},
 	};
 	int c, rc = -EINVAL;
 
@@ -72,6 +79,8 @@ static int parse(int argc, char **argv, struct args *a)
 			return -EINVAL;
 		else if (c == 'w')
 			a->without = optarg;
+		else if (c == 'o')
+			a->only = optarg;
 		else if (c == '?')
 			return -EINVAL;
 		a->expect = a->expect || c == 'e';
@@ -90,6 +99,7 @@ static void run_one(const struct args *a, uint64_t seed, struct history_result *
 					  .trace = a->trace,
 					  .impact = a->impact,
 					  .without = a->without,
+					  .only = a->only,
 					  .folder = a->folder};
 
 	memset(ret, 0, sizeof *ret);

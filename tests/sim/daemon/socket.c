@@ -39,7 +39,8 @@ struct socket {
 	struct wire_end *end;
 	uv_alloc_cb alloc;
 	uv_read_cb read;
-	bool reading; /* a read event is scheduled */
+	bool reading;  /* a read event is scheduled */
+	bool dialling; /* the peer's host has not responded yet */
 	struct piece *writes;
 	struct socket *next;
 	int fd;
@@ -111,8 +112,11 @@ int __wrap_getsockopt(int fd, int level, int name, void *value, socklen_t *n)
 
 	while (s && s->fd != fd)
 		s = s->next;
-	if (!s || !s->end || level != IPPROTO_TCP || name != TCP_INFO || *n != sizeof *info)
+	if (!s || level != IPPROTO_TCP || name != TCP_INFO || *n != sizeof *info)
 		return -1;
+	info->tcpi_state = s->dialling ? TCP_SYN_SENT : s->end ? TCP_ESTABLISHED : TCP_CLOSE;
+	if (!s->end)
+		return 0;
 	to = s->end->peer->host;
 	if (to->power && wire_passes(&s->host->rig->wire, s->host, to) &&
 	    wire_passes(&s->host->rig->wire, to, s->host))
@@ -404,6 +408,39 @@ int uv_tcp_getpeername(const uv_tcp_t *t, struct sockaddr *ret, int *n)
 	return 0;
 }
 
+/* Adds the accepting end of a connection to the listener's backlog. */
+static void backlog_add(struct socket *listener, struct wire_end *end)
+{
+	struct waiting *w = xcalloc(1, sizeof *w), **at = &listener->backlog;
+
+	w->end = end;
+	while (*at)
+		at = &(*at)->next;
+	*at = w;
+	if (w == listener->backlog)
+		(void)socket_after(listener, 0, connection_fire, listener);
+}
+
+void socket_backlog_fill(struct host *h, unsigned n)
+{
+	const struct sockaddr_in a = {.sin_family = AF_INET,
+				      .sin_port = htons((uint16_t)strtol(HOST_PORT, NULL, 10)),
+				      .sin_addr.s_addr = htonl(h->place.ip)};
+	struct socket *listener = listener_find(h, &a);
+	unsigned waiting = 0;
+
+	if (!listener)
+		return;
+	for (const struct waiting *w = listener->backlog; w; w = w->next)
+		waiting++;
+	for (; waiting < n; waiting++) {
+		struct wire_end *e = wire_connect(&h->rig->wire, h, h);
+
+		e->address = e->peer->address = a;
+		backlog_add(listener, e->peer);
+	}
+}
+
 /* ---- Connecting ---- */
 
 struct dial {
@@ -436,7 +473,6 @@ static struct host *host_at(struct host *from, const struct sockaddr_in *a)
 
 static void dial_welcome(struct dial *d, struct socket *listener)
 {
-	struct waiting *w = xcalloc(1, sizeof *w), **at = &listener->backlog;
 	struct wire_end *e = wire_connect(&d->s->host->rig->wire, d->s->host, listener->host);
 
 	e->address = (struct sockaddr_in){.sin_family = AF_INET,
@@ -444,11 +480,15 @@ static void dial_welcome(struct dial *d, struct socket *listener)
 					  .sin_addr.s_addr = htonl(d->s->host->place.ip)};
 	e->peer->address = d->to;
 	end_own(d->s, e);
-	w->end = e->peer;
-	while (*at)
-		at = &(*at)->next;
-	*at = w;
-	(void)socket_after(listener, 0, connection_fire, listener);
+	backlog_add(listener, e->peer);
+}
+
+static void dial_fire(void *arg);
+
+/* The kernel connects, so it does not matter whether the daemon is stalled. */
+static void dial_later(struct dial *d, uint64_t delay)
+{
+	(void)sim_after(&d->s->host->rig->sim, delay, NULL, dial_fire, NULL, d);
 }
 
 static void dial_fire(void *arg)
@@ -458,15 +498,16 @@ static void dial_fire(void *arg)
 	struct wire *wire = &from->rig->wire;
 	struct socket *listener;
 
-	if (!d->s->tcp) {
+	if (!d->s->tcp || d->s->life != from->node.life) {
 		free(d);
 		return;
 	}
 	if (!to || !wire_passes(wire, from, to) || !wire_passes(wire, to, from)) {
-		(void)socket_after(d->s, DIAL_AGAIN_US, dial_fire, d);
+		dial_later(d, DIAL_AGAIN_US);
 		return;
 	}
 	listener = listener_find(to, &d->to);
+	d->s->dialling = false;
 	d->status = listener ? 0 : UV_ECONNREFUSED;
 	if (listener)
 		dial_welcome(d, listener);
@@ -486,6 +527,7 @@ int uv_tcp_connect(uv_connect_t *req, uv_tcp_t *t, const struct sockaddr *a, uv_
 	d->req = req;
 	d->s = s;
 	memcpy(&d->to, a, sizeof d->to);
-	(void)socket_after(s, 20 + s->host->place.delay_us, dial_fire, d);
+	s->dialling = true;
+	dial_later(d, 20 + s->host->place.delay_us);
 	return 0;
 }

@@ -20,7 +20,7 @@ enum mood {
 	MOOD_CRASHES,   /* kills in the middle of writing files */
 	MOOD_LINKS,     /* slow and broken links, snapshots */
 	MOOD_CLOCKS,    /* clock jumps and expiring certificates */
-	MOOD_STALLS,    /* only stalled managers */
+	MOOD_STALLS,    /* only stalled and overloaded managers */
 	MOOD_KEYS,      /* only autolock, root rotations and restarts of daemons */
 	MOOD_STORAGE,   /* only slow and dead mounts, and unwritable disks of workers */
 	MOOD_DISASTERS, /* recoveries, restores, old copies and clones, at any time */
@@ -216,3 +216,7 @@ void fault_manager_stalls(struct story *s);
 /* Makes the mounts of service s0 on the host slow or dead, until `mount_ms` is reset. */
 void fault_mounts(struct story *s, struct host *h);
 void faults_end(struct story *s);
+
+/* ---- overload.c ---- */
+/* Makes one or all managers slow or crowded, may restart one, and returns when that is over. */
+void fault_managers_overloaded(struct story *s);

@@ -242,6 +242,19 @@ static void a_host_is_there_whether_it_takes_a_connection_or_refuses(void **stat
 	rig_done(r);
 }
 
+static void a_long_iteration_does_not_make_a_host_absent(void **state)
+{
+	enum { TIMEOUT_MS = 20 };
+	struct rig *r = rig_make(CERT_ROLE_WORKER, NULL);
+	int found = -1;
+
+	assert_non_null(stream_probe(r->client, "127.0.0.1:1", TIMEOUT_MS, presence_note, &found));
+	(void)usleep(2 * TIMEOUT_MS * 1000);
+	RIG_UNTIL(r, found >= 0);
+	assert_int_equal(found, STREAM_PRESENT);
+	rig_done(r);
+}
+
 static void an_abort_is_a_reset(void **state)
 {
 	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
@@ -551,6 +564,7 @@ int main(void)
 		TEST(what_is_queued_arrives_before_goodbye),
 		TEST(a_host_that_is_there_is_not_silent),
 		TEST(a_host_is_there_whether_it_takes_a_connection_or_refuses),
+		TEST(a_long_iteration_does_not_make_a_host_absent),
 		TEST(an_abort_is_a_reset),
 		TEST(closing_from_inside_callbacks),
 		TEST(closing_does_not_wait_for_a_peer_that_reads_nothing),

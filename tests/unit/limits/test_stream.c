@@ -98,9 +98,11 @@ static void stalled_handshakes_end_early_while_another_waits(void **state)
 {
 	int fds[LIMIT_HANDSHAKES + 1];
 
+	assert_false(stream_hub_is_behind(r->server));
 	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
 		fds[i] = handshake_begin();
 	LOOP_UNTIL(&r->loop, listeners_waiting(r->server));
+	assert_true(stream_hub_is_behind(r->server));
 	assert_after(&r->loop, LIMIT_HANDSHAKE_SLOW_MS, TICK_MS, r->refused);
 	assert_contains(r->refused_why.msg, "stalled in the handshake");
 	assert_server_accepts();
@@ -208,6 +210,22 @@ static void a_stream_to_a_silent_peer_times_out(void **state)
 	}
 }
 
+static void a_hub_is_behind_once_a_session_has_waited_for_the_limit(void **state)
+{
+	static struct end agent;
+	struct end *session = rig_pair(r, &agent, STREAM_SESSION);
+
+	stream_mark_dirty(session->s);
+	clock_advance(LIMIT_SESSION_WAIT_MS);
+	uv_update_time(&r->loop);
+	assert_false(stream_hub_is_behind(r->server));
+	clock_advance(1);
+	uv_update_time(&r->loop);
+	assert_true(stream_hub_is_behind(r->server));
+	loop_advance(&r->loop, 0);
+	assert_false(stream_hub_is_behind(r->server));
+}
+
 #define FIXTURE_TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -218,6 +236,7 @@ int main(void)
 		FIXTURE_TEST(stalled_handshakes_end_early_while_another_waits),
 		FIXTURE_TEST(time_in_the_thread_pool_does_not_count_as_a_stall),
 		FIXTURE_TEST(a_connection_beyond_the_backlog_waits),
+		FIXTURE_TEST(a_hub_is_behind_once_a_session_has_waited_for_the_limit),
 		FIXTURE_TEST(a_stream_to_a_silent_peer_times_out),
 	};
 

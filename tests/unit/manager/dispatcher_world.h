@@ -120,6 +120,12 @@ int manager_readable(struct manager *m, struct err *e)
 	return 0;
 }
 
+const char *manager_leader(struct manager *m)
+{
+	(void)m;
+	return NULL;
+}
+
 bool manager_is_leading(const struct manager *m)
 {
 	return m == rig.leader;
@@ -281,6 +287,18 @@ void stream_close(struct stream *s, int code, const char *reason)
 	else
 		assert_int_equal(code, -ESHUTDOWN);
 	(void)reason;
+}
+
+bool stream_hub_is_behind(const struct stream_hub *h)
+{
+	(void)h;
+	return false;
+}
+
+uint64_t stream_idle_ms(const struct stream *s)
+{
+	(void)s;
+	return 0;
 }
 
 uint32_t stream_silence_ms(const struct stream *s)

@@ -1,5 +1,5 @@
 /*
- * The fixture of test_liveness.c.
+ * The fixture of test_liveness.c and test_liveness_load.c.
  *
  * The manager is a fake with a real store. Requests are built and applied immediately, unless the
  * test holds them back.
@@ -34,6 +34,7 @@ struct manager {
 	unsigned asked[CONTROL_OP_MAX];
 	struct strs last;                /* `ids` of the last request */
 	char silent[ID_CLUSTER_LEN + 1]; /* the first of the last request's `silent` */
+	bool overloaded;                 /* of the last request */
 	bool hold;                       /* leave requests pending */
 	control_done held;
 	void *held_arg;
@@ -100,6 +101,7 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	STRS_EACH (id, &r->ids)
 		strs_add(&m->last, id);
 	(void)snprintf(m->silent, sizeof m->silent, "%s", r->silent.n ? r->silent.v[0] : "");
+	m->overloaded = r->overloaded;
 	if (m->hold) {
 		m->held = done;
 		m->held_arg = arg;
@@ -180,7 +182,7 @@ static void add_node(struct manager *m, const char *id)
 	change(m, NULL, &n->o);
 }
 
-static void add_task(struct manager *m, const char *id, enum task_state state)
+static inline void add_task(struct manager *m, const char *id, enum task_state state)
 {
 	struct task *t = object_new(KIND_TASK, id, m->leader_ns);
 
@@ -246,7 +248,7 @@ static void pass(struct fixture *f, uint64_t ms, const char *beats)
 }
 
 /* Like pass(), but skips most of the time without firing timers. */
-static void pass_long(struct fixture *f, uint64_t ms)
+static inline void pass_long(struct fixture *f, uint64_t ms)
 {
 	uint64_t look = 2 * BEAT_MS;
 
