@@ -19,6 +19,11 @@ static const struct cluster *session_cluster(const struct session *s)
 	return store_cluster(manager_store(s->dispatcher->manager));
 }
 
+static void cert_request_end(struct session *s)
+{
+	table_free(&session_cert_request_table, TAKE_PTR(s->cert_request));
+}
+
 /* Once the request is `committed`, the roots here are current, so the node gets at least those. */
 static void cert_refuse(struct session *s, bool committed, const struct err *why)
 {
@@ -30,20 +35,13 @@ static void cert_refuse(struct session *s, bool committed, const struct err *why
 		log_warn("cannot renew the certificate of node %s: %s", s->node, err_text(why));
 	s->cert_refused = true;
 	session_send(s, SESSION_CERT, &session_cert_table, &answer);
-	str_set(&s->cert_csr, NULL);
+	cert_request_end(s);
 }
 
-static int session_node(const struct session *s, const struct node **ret, struct err *e)
+/* Returns whether the node was promoted after its request was committed, and so has no Raft ID. */
+static bool lacks_raft_id(const struct node *n)
 {
-	const struct node *n = store_node(manager_store(s->dispatcher->manager), s->node);
-
-	*ret = n;
-	if (!n)
-		return err_set(e, -ENOENT, "node %s is not in the swarm", s->node);
-	if (n->spec.role == ROLE_MANAGER && !n->manager)
-		return err_set(e, -EAGAIN, "node %s was promoted to manager in the meantime",
-			       s->node);
-	return 0;
+	return n->spec.role == ROLE_MANAGER && !n->manager;
 }
 
 static void cert_send(struct session *s, const struct node *n, const char *chain)
@@ -59,19 +57,20 @@ static void cert_send(struct session *s, const struct node *n, const char *chain
 	session_send(s, SESSION_CERT, &session_cert_table, &cert);
 	table_done(&session_cert_table, &cert);
 	s->cert_refused = false;
-	str_set(&s->cert_csr, NULL);
+	cert_request_end(s);
 }
 
 static void cert_issue_begin(struct session *s);
+static void cert_request_commit(struct session *s);
 
 static void cert_issued(void *arg, const struct cluster *cluster, const char *chain,
 			const struct err *e)
 {
 	struct session *s = arg;
-	const struct node *n;
+	const struct node *n = store_node(manager_store(s->dispatcher->manager), s->node);
 
 	s->issuing = NULL;
-	if (session_node(s, &n, NULL) < 0 || n->spec.role != s->cert_role ||
+	if (!n || lacks_raft_id(n) || n->spec.role != s->cert_role ||
 	    !trust_same(cluster, session_cluster(s)))
 		cert_issue_begin(s); /* the state has changed meanwhile */
 	else if (chain)
@@ -83,12 +82,17 @@ static void cert_issued(void *arg, const struct cluster *cluster, const char *ch
 static void cert_issue_begin(struct session *s)
 {
 	struct issue_request r = {
-		.csr = s->cert_csr, .node = s->node, .done = cert_issued, .arg = s};
+		.csr = s->cert_request->csr, .node = s->node, .done = cert_issued, .arg = s};
+	const struct node *n = store_node(manager_store(s->dispatcher->manager), s->node);
 	struct err e = ERR_INIT;
-	const struct node *n;
 
-	if (session_node(s, &n, &e) < 0) {
+	if (!n) {
+		(void)err_set(&e, -ENOENT, "node %s is not in the swarm", s->node);
 		cert_refuse(s, false, &e);
+		return;
+	}
+	if (lacks_raft_id(n)) { /* after a refusal, the node would wait seconds before it retries */
+		cert_request_commit(s);
 		return;
 	}
 	s->cert_role = n->spec.role;
@@ -109,6 +113,29 @@ static void cert_stored(void *arg, int status, const struct control_answer *answ
 		cert_refuse(s, false, e);
 }
 
+/*
+ * Commits the request. The leader may already know of a promotion that this manager does not, so a
+ * worker's request also has a Raft ID and an address, which the leader otherwise ignores.
+ */
+static void cert_request_commit(struct session *s)
+{
+	const struct session_cert_request *r = s->cert_request;
+	struct manager *m = s->dispatcher->manager;
+	auto_free char *addr = certify_address(r->listen_addr, stream_peer(s->stream));
+	struct control_request request = {.op = CONTROL_NODE_CERTIFY,
+					  .id = s->node,
+					  .csr = r->csr,
+					  .held_key = r->held_key,
+					  .raft_id = certify_raft_id(manager_world(m)),
+					  .held_raft_id = r->raft_id,
+					  .addr = addr};
+
+	if (request.held_key.n == 0) /* older agents omit it; use the session's key */
+		request.held_key = (struct bytes){
+			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
+	s->cert_call = manager_control(m, &request, cert_stored, s);
+}
+
 static int session_cert_check(const struct session_cert_request *r, struct err *e)
 {
 	auto_csr *csr = NULL;
@@ -121,35 +148,22 @@ static int session_cert_check(const struct session_cert_request *r, struct err *
 /* Ignores a request while another from the same session is pending. */
 void session_cert_requested(struct session *s, const struct session_cert_request *r)
 {
-	struct manager *m = s->dispatcher->manager;
-	const struct node *n = store_node(manager_store(m), s->node);
-	struct control_request request = {
-		.op = CONTROL_NODE_CERTIFY, .id = s->node, .csr = r->csr, .held_key = r->held_key};
 	struct err e = ERR_INIT;
-	int rc = session_cert_check(r, &e);
 
-	if (s->cert_csr)
+	if (s->cert_request)
 		return;
-	if (rc < 0) {
+	if (session_cert_check(r, &e) < 0) {
 		cert_refuse(s, false, &e);
 		return;
 	}
-	if (request.held_key.n == 0) /* older agents omit it; use the session's key */
-		request.held_key = (struct bytes){
-			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
-	if (n && n->spec.role == ROLE_MANAGER) {
-		request.raft_id = certify_raft_id(manager_world(m));
-		request.held_raft_id = r->raft_id;
-		request.addr = certify_address(r->listen_addr, stream_peer(s->stream));
-	}
-	s->cert_csr = xstrdup(r->csr);
-	s->cert_call = manager_control(m, &request, cert_stored, s);
-	free(request.addr);
+	s->cert_request = xcalloc(1, sizeof *s->cert_request);
+	table_copy(&session_cert_request_table, s->cert_request, r);
+	cert_request_commit(s);
 }
 
 void session_cert_clear(struct session *s)
 {
 	manager_cancel(TAKE_PTR(s->cert_call));
 	issue_cancel(TAKE_PTR(s->issuing));
-	str_set(&s->cert_csr, NULL);
+	cert_request_end(s);
 }

@@ -177,7 +177,7 @@ struct session {
 	struct session_net *nets;
 	struct control_request *seen; /* its description, until the leader has committed it */
 	struct manager_call *seen_call;
-	char *cert_csr; /* the certificate request in progress */
+	struct session_cert_request *cert_request; /* the one in progress, or NULL */
 	struct manager_call *cert_call;
 	struct issuing *issuing;
 	enum node_role cert_role; /* of the certificate that is being issued */

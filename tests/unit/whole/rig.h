@@ -191,6 +191,15 @@ static inline void fake_refused(void *arg, const struct err *why)
 	((struct host *)arg)->refused = why->code;
 }
 
+static inline void fake_certificate(void *arg, const struct session_cert *c)
+{
+	struct host *h = arg;
+
+	h->certificates++;
+	h->certificate_status = c->status;
+	h->raft_id = c->raft_id;
+}
+
 static const struct session_client_ops fake_ops = {
 	.describe = fake_describe,
 	.connected = fake_connected,
@@ -201,6 +210,7 @@ static const struct session_client_ops fake_ops = {
 	.peers = fake_peers,
 	.measure = fake_measure,
 	.refused = fake_refused,
+	.certificate = fake_certificate,
 };
 
 /* Opens the agent session of the host, with the addresses of all running managers. */

@@ -73,6 +73,8 @@ struct host {
 	unsigned nets_gone, deltas, stale;
 	struct session_measure measure; /* the last measurement request received */
 	unsigned measure_asks;
+	unsigned certificates;  /* responses to certificate requests */
+	int certificate_status; /* of the last one */
 };
 
 struct rig {

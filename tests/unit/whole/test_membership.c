@@ -244,14 +244,57 @@ static void test_absent_manager(void **state)
 	rig_done(r);
 }
 
+/* Requests a certificate for a worker, which is promoted `iterations` of the event loop later. */
+static bool certify_during_promotion(unsigned iterations)
+{
+	struct rig *r = rig_new();
+	struct host *m = &r->hosts[0], *h = rig_worker(r, 1);
+	struct node_spec spec = {.role = ROLE_MANAGER};
+	struct control_request promotion = {
+		.op = CONTROL_NODE_UPDATE, .id = h->node, .node = &spec};
+	auto_buf csr = BUF_INIT(LIMIT_PEM);
+	const struct node *n;
+	bool was_answered;
+
+	RIG_UNTIL(r, h->connected);
+	assert_int_equal(csr_new(h->key, &csr, NULL), 0);
+	session_client_certify(h->session, &(struct session_cert_request){.csr = csr.p});
+	while (iterations-- > 0)
+		loop_step(&r->loop);
+	was_answered = h->certificates;
+	do
+		promotion.version = store_node(manager_store(m->manager), h->node)->o.version.index;
+	while (host_ask(m, &promotion).status < 0);
+	RIG_UNTIL(r, h->certificates);
+	assert_int_equal(h->certificate_status, 0);
+	n = store_node(manager_store(m->manager), h->node);
+	assert_int_equal(h->raft_id, n->manager ? n->manager->raft_id : 0);
+	rig_done(r);
+	return was_answered;
+}
+
+/* After a refusal, the node would become a manager only with its retry, five seconds later. */
+static void test_a_promotion_does_not_fail_a_certificate_request(void **state)
+{
+	(void)state;
+	for (unsigned iterations = 0; !certify_during_promotion(iterations); iterations++)
+		assert_true(iterations < 1000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(test_manager_removed),    TEST(test_absent_manager),
-		TEST(test_leader_removed),     TEST(test_managers_leave),
-		TEST(test_new_managers_leave), TEST(test_leave_is_confirmed_by_the_last_leader),
-		TEST(test_last_one_stays),     TEST(test_majority_kept),
-		TEST(test_leave_alone),        TEST(test_a_silent_manager_counts_for_nothing),
+		TEST(test_manager_removed),
+		TEST(test_absent_manager),
+		TEST(test_leader_removed),
+		TEST(test_managers_leave),
+		TEST(test_new_managers_leave),
+		TEST(test_leave_is_confirmed_by_the_last_leader),
+		TEST(test_last_one_stays),
+		TEST(test_majority_kept),
+		TEST(test_leave_alone),
+		TEST(test_a_silent_manager_counts_for_nothing),
+		TEST(test_a_promotion_does_not_fail_a_certificate_request),
 	};
 	int failed;
 
