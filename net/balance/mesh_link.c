@@ -7,12 +7,13 @@
 #include "net/balance/mesh_link.h"
 
 #include <linux/if_link.h>
-#include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "net/balance/mesh_bypass.h"
 #include "net/firewall/loopback6.h"
 #include "net/kernel/netns.h"
 #include "net/kernel/policy.h"
@@ -111,19 +112,16 @@ static int device_tune(const char *device, bool ipv6, struct err *e)
 	return rc;
 }
 
-/* Earlier releases attached BPF programs to the bridge's ports, which forwarded past its rules. */
-static void programs_remove(const struct segment *seg, const char *port_name)
+/* A missing device is for the drift check to report. */
+static void bypass_try(const struct segment *seg, uint32_t number)
 {
-	struct tcmsg qdisc = {.tcm_parent = TC_H_INGRESS};
-	auto_batch b = NL_BATCH_INIT;
-	struct link port = {0};
+	struct err e = ERR_INIT;
+	int rc = mesh_bypass_install(seg, number, &e);
 
-	if (link_get(seg->nl, port_name, &port, NULL) < 0)
-		return; /* for the drift check to report */
-	qdisc.tcm_ifindex = port.index;
-	nl_begin(&b, "remove an ingress qdisc", 0, RTM_DELQDISC, 0, &qdisc, sizeof qdisc);
-	nl_end(&b);
-	(void)nl_send(seg->nl, &b, NULL); /* usually there is none */
+	if (rc < 0 && rc != -ENODEV)
+		log_info("the routing mesh runs without its fast path, which needs BPF and the "
+			 "kernel modules sch_ingress and cls_bpf: %s",
+			 err_text(&e));
 }
 
 static int device_make(const struct net_host *h, const struct net_mesh *m, int nl, struct link *ret,
@@ -157,8 +155,7 @@ static int device_make(const struct net_host *h, const struct net_mesh *m, int n
 	rc = nl_send(nl, &b, e);
 	if (rc < 0)
 		return rc;
-	programs_remove(&seg, MESH_PORT);
-	programs_remove(&seg, OVERLAY_TUNNEL);
+	bypass_try(&seg, m->number);
 	link_await_up(seg.netns, seg.nl, port.index);
 	return link_get(nl, device, ret, e);
 }
