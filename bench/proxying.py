@@ -92,9 +92,10 @@ class Swarm(contextlib.ExitStack):
     def __init__(self, target: Any, workers: int = 0) -> None:
         super().__init__()
         daemon = Path(target.daemon)
-        if (daemon.parent / "../release/launcher").exists():  # a build, which would use the host's HAProxy
+        # A build would use the host's HAProxy. That of --against may lack a launcher, but needs the same HAProxy.
+        if (target.build / "release/launcher").exists() and not (daemon.parent / "../lib/proxy").exists():
             copy = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="shoal-programs-", dir="/var/tmp")))
-            daemon = outside().shoald_with_haproxy("release", daemon.parent, copy)
+            daemon = outside().shoald_with_haproxy("release", daemon.parent, copy, target.build)
         self.target, self.hosts = target, engines.Hosts(1, daemon, f"--workers={workers}")
         self.callback(self.hosts.down)
         self.api, self.node = self.hosts.api(), self.hosts.nodes[0]

@@ -218,11 +218,14 @@ def haproxy(origin):
     return debian_program("haproxy", "haproxy") if origin == "system" else _haproxy_3() / "haproxy"
 
 
-def shoald_with_haproxy(origin, programs, directory):
-    """Returns a shoald that runs this HAProxy in its jail. It may copy a build's `programs` into `directory`."""
+def shoald_with_haproxy(origin, programs, directory, build=None):
+    """
+    Returns a shoald that runs this HAProxy in its jail. It may copy a build's `programs` into `directory`, and take
+    the launcher from another `build`.
+    """
     if origin == "system":
         return programs / "shoald"
-    launcher = programs.parent / "release/launcher"
+    launcher = (build or programs.parent) / "release/launcher"
     if not launcher.exists():
         pytest.skip("needs the target launcher of a build without sanitizers")
     (directory / "bin").mkdir(parents=True)
