@@ -20,7 +20,7 @@ endforeach()
 target_sources(bench_agents PRIVATE sim_agent.c)
 target_link_libraries(bench_pull_limit PRIVATE PkgConfig::CURL PkgConfig::ISAL)
 # These must run in any container or VM, so they are linked statically, which rules out sanitizers.
-foreach(target web_task web_client)
+foreach(target udp_echo web_task web_client)
 	add_executable(${target} ${target}.c)
 	add_dependencies(test-programs ${target})
 	target_compile_options(${target} PRIVATE -fno-sanitize=all)

@@ -21,6 +21,7 @@ RATES = {"tcp": "Gbit/s", "connections": "1/s"}
 PLACES = ("local", "remote")
 TURN_S = 0.05
 FEW = 10
+USAGE_S = 11  # more than the time between two usage reports
 HAS_IPVS = has_ipvs() and bool(shutil.which("ipvsadm"))
 OTHERS = ("bridged", "routed", "dnat", *(["ipvs"] if HAS_IPVS else []))
 
@@ -33,6 +34,7 @@ for WAY, BESIDE in COMPARED.items():
         FIGURES.update({f"{way}_{RATE}": (UNIT, statistics.median) for way in (WAY, *BESIDE.values())})
         FIGURES.update({f"{WAY}_{RATE}_to_{name}": ("ratio", statistics.median) for name in BESIDE})
 FIGURES.update({name: ("ms", statistics.median) for name in ("few_change", "many_change", "many_made")})
+FIGURES.update({name: ("ns", statistics.median) for name in ("packet_overlay", "packet_mesh")})
 
 
 def pin(pid):
@@ -97,6 +99,24 @@ def vip(target):
         wait_open(ways.values())
         while True:
             yield one_round(target, ways)
+
+
+@measure(hosts=1, rounds=100, workers=lambda _: 1, balanced=True)
+def packets(target):
+    """CPU time for a UDP packet through an overlay, and through the routing mesh"""
+    with Overlay(target) as overlay:
+        here, there = overlay.nodes
+        port = next(PUBLISHED)
+        client, = overlay.clients(here)
+        ports = [{"Protocol": name, "PublishedPort": port, "TargetPort": PORT} for name in ("tcp", "udp")]
+        task, = overlay.service(1, on(there), EndpointSpec={"Ports": ports}).tasks
+        ways = {"packet_overlay": Way(client, task.address, PORT), "packet_mesh": Way(overlay.hub, here.address, port)}
+        wait_open(ways.values())
+        # The tunnel tests begin with the first usage report, and must be part of the cost.
+        time.sleep(0 if target.brief else USAGE_S)
+        while True:
+            yield {name: float(run(way.netns, target.build / "bench/udp_echo", *way, task.netns, PORT,
+                                   TURN_S * target.sizes.slowness)) for name, way in ways.items()}
 
 
 class Crowded:

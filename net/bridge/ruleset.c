@@ -61,7 +61,8 @@ static void add_source_check(struct buf *s, const char *tag)
 
 /*
  * Stops containers from forging VXLAN packets. Their traffic is masqueraded to the node's address,
- * so other nodes would accept it as tunnel traffic from this one.
+ * so other nodes would accept it as tunnel traffic from this one. The test of the device's kind
+ * spares real tunnel packets the lookup of its name.
  */
 static void add_forgery(struct buf *s, const struct net_host *h)
 {
@@ -91,8 +92,8 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 
 		buf_addf(s, "add chain %s %s\nflush chain %s\n", chain, callers[i][1], chain);
 		buf_addf(s,
-			 "add rule %s udp dport %u iifname @bridges ct direction original "
-			 "@th,96,24 >= %u goto vxlan_antispoof\n",
+			 "add rule %s udp dport %u meta iifkind \"bridge\" iifname @bridges "
+			 "ct direction original @th,96,24 >= %u goto vxlan_antispoof\n",
 			 chain, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, NET_MESH_VNI);
 	}
 }

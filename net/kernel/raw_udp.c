@@ -50,3 +50,12 @@ int raw_udp_open(const struct net_ip *ip, uint16_t port, uint32_t offset, const 
 		return -errno;
 	return TAKE_FD(fd);
 }
+
+/* A connected socket gets only its peer's packets, but sendto() may still name any address. */
+int raw_udp_mute(int fd, const struct net_ip *ip)
+{
+	struct sockaddr_storage self;
+	socklen_t len = net_ip_sockaddr(ip, 0, &self);
+
+	return connect(fd, (struct sockaddr *)&self, len) < 0 ? -errno : 0;
+}

@@ -11,3 +11,8 @@
  * that header, except that received IPv4 packets begin with the IP header.
  */
 int raw_udp_open(const struct net_ip *ip, uint16_t port, uint32_t offset, const void *match);
+/*
+ * Stops the copies of other hosts' packets, and with them their cost. The socket can still send.
+ * `ip` is its local address. Returns 0 or -errno.
+ */
+int raw_udp_mute(int fd, const struct net_ip *ip);

@@ -1,7 +1,7 @@
 /*
  * The nftables rules of the tunnel filter. See tunnel_filter.h.
  *
- * A tunnel packet costs two hash lookups, whatever the number of nodes and overlays.
+ * A node's packet costs one hash lookup, whatever the number of nodes and overlays.
  */
 #include "net/overlay/tunnel_filter.h"
 
@@ -11,9 +11,12 @@
 #include "base/limits/network/tunnel.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/netns.h"
+#include "net/overlay/tunnel_probe.h"
 
 #define TABLE "inet shoal_%s_tunnels"
-#define VNI "@th,96,24" /* after the UDP header and the VXLAN flags (RFC 7348, section 5) */
+#define VNI "@th,96,24"       /* after the UDP header and the VXLAN flags (RFC 7348, section 5) */
+#define VNI_WORD "@th,96,32"  /* the kernel reads an aligned word faster */
+#define PRIORITY "2147483646" /* only the confirmation of tracked connections follows */
 
 void net_tunnel_filter_done(struct net_tunnel_filter *f)
 {
@@ -75,11 +78,9 @@ static void elements_add(const struct net_host *h, const struct net_tunnel_filte
 	buf_adds(ret, " }\n");
 }
 
-/*
- * The nodes are looked up twice, because a packet that races with a commit may miss an element. The
- * tunnels' socket serves one family, so the other one is left alone.
- */
-static void chains_add(const struct net_host *h, const struct net_tunnel_filter *f, struct buf *ret)
+/* The nodes are looked up twice, because a packet that races with a commit may miss an element. */
+static void from_nodes_add(const struct net_host *h, const struct net_tunnel_filter *f,
+			   struct buf *ret)
 {
 	const char *ip = f->local.family == AF_INET6 ? "ip6" : "ip";
 	char local[NET_IP_TEXT], text[NET_PREFIX_TEXT];
@@ -88,17 +89,38 @@ static void chains_add(const struct net_host *h, const struct net_tunnel_filter 
 	net_ip_format(&f->local, local);
 	buf_addf(ret, "table " TABLE " {\nchain from_nodes {\n", h->tag);
 	for (int i = 0; i < 2; i++)
-		buf_addf(ret, "  %s daddr %s %s saddr @nodes%d accept\n", ip, local, ip, v);
+		buf_addf(ret, "  %s daddr %s %s saddr @nodes%d return\n", ip, local, ip, v);
 	LIST_EACH (p, &f->sources)
 		if (p->ip.family == f->local.family && !is_set_member(f, p))
-			buf_addf(ret, "  %s daddr %s %s saddr %s accept\n", ip, local, ip,
+			buf_addf(ret, "  %s daddr %s %s saddr %s return\n", ip, local, ip,
 				 net_prefix_format(p, text));
+	buf_addf(ret, "  update @refused%d { %s saddr }\n  counter drop; }\n}\n", v, ip);
+}
+
+/*
+ * A node's packet passes whatever its VNI, so the first rule need not look that up. The tunnels'
+ * socket serves one family, so the other one is left alone. Earlier releases had the chain `input`.
+ */
+static void input_add(const struct net_host *h, const struct net_tunnel_filter *f, struct buf *ret)
+{
+	const char *ip = f->local.family == AF_INET6 ? "ip6" : "ip";
+	char local[NET_IP_TEXT], diverted[NET_IP_TEXT];
+	int v = family_digit(f);
+
+	net_ip_format(&f->local, local);
+	buf_addf(ret, "add chain " TABLE " input\ndelete chain " TABLE " input\n", h->tag, h->tag);
 	buf_addf(ret,
-		 "  update @refused%d { %s saddr }\n"
-		 "  counter drop; }\n"
-		 "chain input { type filter hook input priority filter;\n"
-		 "  udp dport %u meta nfproto ipv%d " VNI " @vnis goto from_nodes; }\n}\n",
-		 v, ip, h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT, v);
+		 "table " TABLE " {\nchain data_port {\n"
+		 "  " VNI_WORD " != 0x%x %s daddr %s %s saddr @nodes%d accept\n"
+		 "  meta nfproto ipv%d " VNI " @vnis jump from_nodes\n",
+		 h->tag, TUNNEL_PROBE_VNI, ip, local, ip, v, v);
+	if (f->local.family == AF_INET)
+		buf_addf(ret, "  " VNI_WORD " 0x%x ip daddr %s ip daddr set %s\n", TUNNEL_PROBE_VNI,
+			 local, net_ip_format(TUNNEL_PROBE_DIVERTED, diverted));
+	buf_addf(ret,
+		 "}\nchain last_input { type filter hook input priority " PRIORITY ";\n"
+		 "  udp dport %u goto data_port; }\n}\n",
+		 h->vxlan_port ? h->vxlan_port : NET_VXLAN_PORT);
 }
 
 static int script_run(const struct net_host *h, struct buf *script, struct err *e)
@@ -123,7 +145,8 @@ int net_tunnel_filter_set(const struct net_host *h, const struct net_tunnel_filt
 	if (f->vnis.n || f->additive) {
 		sets_add(h, f, &script);
 		elements_add(h, f, &script);
-		chains_add(h, f, &script);
+		from_nodes_add(h, f, &script);
+		input_add(h, f, &script);
 	} else {
 		buf_addf(&script, "add table " TABLE "\ndelete table " TABLE "\n", h->tag, h->tag);
 	}
@@ -221,8 +244,9 @@ static bool has_nodes(const struct net_host *h, const struct net_tunnel_filter *
 
 bool net_tunnel_filter_is_installed(const struct net_host *h, const struct net_tunnel_filter *f)
 {
-	return chain_has(h, "input", "goto") && chain_has(h, "from_nodes", "drop") &&
-	       has_vnis(h, f) && has_nodes(h, f);
+	return chain_has(h, "last_input", "goto") && chain_has(h, "data_port", "jump") &&
+	       (f->local.family != AF_INET || chain_has(h, "data_port", "daddr set")) &&
+	       chain_has(h, "from_nodes", "drop") && has_vnis(h, f) && has_nodes(h, f);
 }
 
 int net_tunnel_filter_refused(const struct net_host *h, struct net_ips *ret, struct err *e)

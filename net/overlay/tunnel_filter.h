@@ -5,6 +5,9 @@
  * that reaches the port could inject frames into an overlay. The table `inet shoal_TAG_tunnels`
  * drops a packet for one of our VNIs unless it comes from a node and is addressed to the tunnels'
  * local address. Packets for other VNIs belong to other programs and pass.
+ *
+ * The table also diverts IPv4 probes (tunnel_probe.h). It is the last one on the input hook, so
+ * that the host's firewall sees them unchanged.
  */
 #pragma once
 

@@ -15,8 +15,7 @@
 #include "net/overlay/transit_private.h"
 
 #define VXLAN_FLAGS 0x08000000u /* the VNI is valid (RFC 7348, section 5) */
-#define VXLAN_VNI 0xffffff00u
-#define SOURCE_PORT 49152 /* the first one that tunnels use */
+#define SOURCE_PORT 49152       /* the first one that tunnels use */
 #define IP_HEADER(family) ((family) == AF_INET ? 20u : 40u)
 
 /* What follows the IP header. A full-size probe is padded with zeros. Never change this layout. */
@@ -37,7 +36,7 @@ int tunnel_probe_open(const struct net_host *h, const char *node, const struct n
 		      bool encrypted, struct err *e)
 {
 	const size_t offset = offsetof(struct probe_packet, vni);
-	struct probe_packet wanted = {.vni = htonl(VXLAN_VNI)};
+	struct probe_packet wanted = {.vni = htonl(TUNNEL_PROBE_VNI)};
 	auto_close int transit = -1;
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = encrypted ? transit_netns_open(h, &transit, e) : 0;
@@ -67,7 +66,7 @@ void tunnel_probe_send(const struct net_host *h, int fd, const struct net_ip *to
 	packet->udp.dest = htons(data_port(h));
 	packet->udp.len = htons((uint16_t)n);
 	packet->vxlan_flags = htonl(VXLAN_FLAGS);
-	packet->vni = htonl(VXLAN_VNI);
+	packet->vni = htonl(TUNNEL_PROBE_VNI);
 	packet->response = p->response;
 	memcpy(packet->to, p->to, sizeof packet->to);
 	memcpy(packet->from, p->from, sizeof packet->from);

@@ -5,11 +5,19 @@
  * port. Firewalls therefore treat it like overlay traffic, and containers cannot send one. It is
  * received through a raw socket, which gets a copy after the host's firewall has accepted it, and
  * works whether or not an overlay has bound the port.
+ *
+ * The kernel clones every UDP packet for a raw socket at the packet's address, before the socket's
+ * filter can reject it. The tunnel filter (tunnel_filter.h) therefore *diverts* IPv4 probes to an
+ * address that no other packet has. A second socket receives them there, and the first is *muted*.
  */
 #pragma once
 
 #include "base/limits/ids.h"
 #include "net/overlay/overlay.h"
+
+#define TUNNEL_PROBE_VNI 0xffffff00u /* with the reserved byte that follows it */
+/* The address of diverted probes. Only a multicast address can be bound without being assigned. */
+#define TUNNEL_PROBE_DIVERTED (&(const struct net_ip){AF_INET, {239, 255, 115, 104}})
 
 struct tunnel_probe {
 	char from[ID_CLUSTER_LEN + 1], to[ID_CLUSTER_LEN + 1]; /* node IDs */

@@ -192,3 +192,22 @@ def test_a_node_of_the_previous_release_causes_no_problem(make_cluster, old):
         wait_passed(swarm, "m1", "w2")
     assert tunnel_state(swarm, old) is None
     assert swarm.log("w2").count("session with a manager is open") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.peers
+def test_probes_pass_between_this_release_and_the_one_that_diverts_none(make_cluster):
+    def run_release(node, old):
+        program = f"{outside.release_programs('e6cdb6cd')}/shoald"
+        (swarm.preloads / f"{node}.env").write_text(f'exec {program} "$@"\n' if old else "")
+        for verb in "stop", "start":
+            swarm.tool(verb, node)
+
+    swarm = make_cluster(1, 1)
+    answering(swarm, "web", 1, ports=published(PORT), on=["==w1"])
+    for old in True, False:
+        run_release("w1", old)
+        wait_for("a response", lambda: is_served(swarm))
+        with cloud_firewall(swarm, "udp dport 4789"):
+            wait_reported(swarm, "tunnel-blocked")
+        wait_passed(swarm)

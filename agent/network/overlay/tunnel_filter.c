@@ -129,6 +129,18 @@ static void settings_get(const struct networks *nets, struct net_tunnel_filter *
 	}
 }
 
+bool tunnel_filter_diverts(const struct networks *nets)
+{
+	const struct tunnel_filter *f = &nets->tunnel_filter;
+
+	if (nets->data_ip.family != AF_INET || !f->confirmed || f->failure.code)
+		return false;
+	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
+		if (net->up && has_tunnel(net))
+			return true;
+	return false;
+}
+
 static uint64_t settings_digest(const struct networks *nets, const struct net_tunnel_filter *f)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_NFT_SCRIPT);

@@ -15,6 +15,8 @@
 void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bool added);
 /* Returns whether an entry of any table has this source. */
 bool tunnel_filter_admits(const struct networks *nets, const struct net_ip *ip);
+/* Returns whether the kernel's filter diverts probes (net/overlay/tunnel_probe.h). */
+bool tunnel_filter_diverts(const struct networks *nets);
 
 /* One version of the filter, as part of an operation. A zeroed one does nothing. */
 struct tunnel_filter_work {

@@ -25,16 +25,19 @@
 #include "base/log.h"
 #include "model/wire/session.h"
 #include "model/wire/usage.h"
+#include "net/kernel/raw_udp.h"
 #include "net/overlay/tunnel_probe.h"
 
 #define READS_MAX 64 /* from one socket in one event-loop iteration */
 
-/* The socket on which this node sends and receives the probes of one kind of tunnel. */
+/* The sockets on which this node sends and receives the probes of one kind of tunnel. */
 struct channel {
-	int fd;        /* -1 while the node does not take part in tests of this kind */
-	unsigned size; /* bytes in a large probe; 0 if unknown */
+	int fd;          /* -1 while the node does not take part in tests of this kind */
+	int diverted_fd; /* receives the probes that the tunnel filter diverts, or is -1 */
+	unsigned size;   /* bytes in a large probe; 0 if unknown */
 
-	/* The socket must be opened again when one of these changes. */
+	/* The sockets must be opened again when one of these changes. */
+	bool muted; /* `fd` only sends */
 	struct net_ip ip;
 	uint16_t port;
 	uint64_t life; /* see struct tunnel_end; 0 for the plain tunnel */
@@ -87,6 +90,12 @@ struct tunnel_tester {
 	uint64_t limit_second;   /* a second of the event loop's clock */
 	unsigned limit_requests; /* the requests that have arrived in that second */
 };
+
+static void channel_close(struct channel *c)
+{
+	fd_close_at(&c->fd);
+	fd_close_at(&c->diverted_fd);
+}
 
 /* ---- Probes ---- */
 
@@ -243,17 +252,17 @@ static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
 }
 
 /*
- * Reads probes from a channel. A response counts even after its round has ended, because the peer's
- * daemon may only have been slow.
+ * Reads probes from a channel's socket. A response counts even after its round has ended, because
+ * the peer's daemon may only have been slow.
  */
-static void probes_read(struct tunnel_tester *t, enum tunnel_kind kind)
+static void probes_read(struct tunnel_tester *t, enum tunnel_kind kind, int fd)
 {
 	const struct channel *c = &t->channels[kind];
 	struct tunnel_test *test;
 	struct tunnel_probe p;
 
-	for (unsigned i = 0; c->fd >= 0 && i < READS_MAX; i++) {
-		int rc = tunnel_probe_receive(c->fd, c->ip.family, &p);
+	for (unsigned i = 0; fd >= 0 && i < READS_MAX; i++) {
+		int rc = tunnel_probe_receive(fd, c->ip.family, &p);
 
 		if (rc == -EAGAIN)
 			return;
@@ -270,8 +279,10 @@ static void on_probes(uv_poll_t *poll, int status, int events)
 {
 	struct tunnel_tester *t = ((struct networks *)poll->data)->tunnel_tester;
 
-	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
-		probes_read(t, kind);
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++) {
+		probes_read(t, kind, t->channels[kind].fd);
+		probes_read(t, kind, t->channels[kind].diverted_fd);
+	}
 	if (uv_is_active((uv_handle_t *)&t->timer) && tests_have_responses(t))
 		round_end(t);
 }
@@ -353,10 +364,29 @@ struct survey {
 	struct net_op op;
 	char node[ID_CLUSTER_LEN + 1];
 	struct strs overlays[TUNNEL_KINDS];    /* the IDs of the overlays that are up */
-	struct channel channels[TUNNEL_KINDS]; /* as they should be; only a new socket is in `fd` */
+	struct channel channels[TUNNEL_KINDS]; /* as they should be; only new sockets are set */
 	bool needs_socket[TUNNEL_KINDS];
 	uint64_t packets_sent; /* by all those overlays */
 };
+
+/*
+ * Opens a channel's sockets, or none. The tunnel filter can appear at any time, so the socket for
+ * diverted probes is opened even without it.
+ */
+static void channel_open(struct survey *s, enum tunnel_kind kind)
+{
+	struct channel *c = &s->channels[kind];
+	struct err *e = &s->op.job.err;
+
+	c->fd = tunnel_probe_open(&s->op.host, s->node, &c->ip, kind == TUNNEL_ENCRYPTED, e);
+	if (c->fd < 0 || kind != TUNNEL_PLAIN || c->ip.family != AF_INET)
+		return;
+	c->diverted_fd = tunnel_probe_open(&s->op.host, s->node, TUNNEL_PROBE_DIVERTED, false, e);
+	if (c->diverted_fd < 0)
+		channel_close(c);
+	else if (c->muted)
+		(void)raw_udp_mute(c->fd, &c->ip); /* a failure only costs CPU time */
+}
 
 /* Reads the overlays' packet counters and MTUs, and opens the new sockets. */
 static void survey_run(struct net_op *op)
@@ -375,27 +405,33 @@ static void survey_run(struct net_op *op)
 			c->size = usage.mtu + net_overlay_overhead(&plain);
 		c->size = MIN_OF(c->size, LIMIT_TUNNEL_PROBE);
 		if (s->needs_socket[kind])
-			c->fd = tunnel_probe_open(&op->host, s->node, &c->ip,
-						  kind == TUNNEL_ENCRYPTED, &op->job.err);
+			channel_open(s, kind);
 	}
+}
+
+/* Adds a socket to the tester's epoll set, unless it is -1. Returns false on failure. */
+static bool socket_watch(struct tunnel_tester *t, int fd)
+{
+	struct epoll_event event = {.events = EPOLLIN};
+
+	return fd < 0 || epoll_ctl(t->epoll, EPOLL_CTL_ADD, fd, &event) == 0;
 }
 
 /* Applies the survey's result to a channel and to the report. */
 static void channel_update(struct tunnel_tester *t, enum tunnel_kind kind, struct survey *s)
 {
 	struct channel *c = &t->channels[kind], *wanted = &s->channels[kind];
-	struct epoll_event event = {.events = EPOLLIN};
 
 	if (kind == TUNNEL_PLAIN && t->nets->encrypts_all) { /* the switch came during the survey */
-		fd_close_at(&wanted->fd);
+		channel_close(wanted);
 		wanted->ip.family = 0;
 	}
 	if (s->needs_socket[kind] || !wanted->ip.family) {
-		fd_close_at(&c->fd);
+		channel_close(c);
 		*c = *wanted;
-		if (c->fd >= 0 && (!t->done || strcmp(s->node, t->nets->node) != 0 ||
-				   epoll_ctl(t->epoll, EPOLL_CTL_ADD, c->fd, &event) < 0))
-			fd_close_at(&c->fd);
+		if (!t->done || strcmp(s->node, t->nets->node) != 0 || !socket_watch(t, c->fd) ||
+		    !socket_watch(t, c->diverted_fd))
+			channel_close(c);
 	}
 	c->size = wanted->size;
 	t->report.kinds |= (uint32_t)(c->fd >= 0) << kind;
@@ -445,19 +481,22 @@ static void survey_start(struct tunnel_tester *t)
 	/* A node whose overlays are all encrypted does not need the plain port. */
 	encrypted = s->overlays[TUNNEL_ENCRYPTED].n || nets->encrypts_all;
 	if (s->overlays[TUNNEL_PLAIN].n || !encrypted)
-		s->channels[TUNNEL_PLAIN] = (struct channel){
-			.ip = nets->data_ip, .size = uplinks ? uplinks->uplink_mtu : 0};
+		s->channels[TUNNEL_PLAIN] =
+			(struct channel){.ip = nets->data_ip,
+					 .muted = tunnel_filter_diverts(nets),
+					 .size = uplinks ? uplinks->uplink_mtu : 0};
 	if (encrypted && end && end->epoch)
 		s->channels[TUNNEL_ENCRYPTED] =
 			(struct channel){.ip = nets->advertised_ip, .life = end->life};
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++) {
 		struct channel *wanted = &s->channels[kind], *c = &t->channels[kind];
 
-		wanted->fd = -1;
+		wanted->fd = wanted->diverted_fd = -1;
 		wanted->port = nets->host.vxlan_port;
 		s->needs_socket[kind] =
 			wanted->ip.family && (c->fd < 0 || !net_ip_equal(&c->ip, &wanted->ip) ||
-					      c->port != wanted->port || c->life != wanted->life);
+					      c->port != wanted->port || c->life != wanted->life ||
+					      c->muted != wanted->muted);
 	}
 	net_op_start(nets, NULL, &s->op);
 }
@@ -493,7 +532,7 @@ struct tunnel_report *engine_tunnels_report(struct engine *engine)
 static void tester_clear(struct tunnel_tester *t)
 {
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
-		fd_close_at(&t->channels[kind].fd);
+		channel_close(&t->channels[kind]);
 	table_done(&tunnel_targets_table, &t->targets);
 	table_done(&tunnel_report_table, &t->report);
 	free(TAKE_PTR(t->tests.v));
@@ -516,7 +555,7 @@ void tunnel_tester_plain_stop(struct networks *nets)
 	struct tunnel_tester *t = nets->tunnel_tester;
 	size_t n = 0;
 
-	fd_close_at(&t->channels[TUNNEL_PLAIN].fd);
+	channel_close(&t->channels[TUNNEL_PLAIN]);
 	t->report.kinds &= ~(1u << TUNNEL_PLAIN);
 	LIST_EACH (test, &t->tests)
 		if (test->kind != TUNNEL_PLAIN)
@@ -529,7 +568,8 @@ void tunnel_tester_open(struct networks *nets)
 	struct tunnel_tester *t = nets->tunnel_tester = xcalloc(1, sizeof *t);
 
 	t->nets = nets;
-	t->channels[TUNNEL_PLAIN].fd = t->channels[TUNNEL_ENCRYPTED].fd = -1;
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
+		t->channels[kind].fd = t->channels[kind].diverted_fd = -1;
 	t->epoll = epoll_create1(EPOLL_CLOEXEC);
 	networks_timer_open(nets, &t->timer);
 	if (t->epoll >= 0)

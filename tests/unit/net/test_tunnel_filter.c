@@ -4,7 +4,9 @@
 #include "unit/net/world.h"
 
 #include "base/limits/network/balancer.h"
+#include "net/kernel/raw_udp.h"
 #include "net/overlay/tunnel_filter.h"
+#include "net/overlay/tunnel_probe.h"
 
 static void the_largest_swarm_fits_and_is_replaced(const char *local)
 {
@@ -78,12 +80,53 @@ static void single_addresses_come_and_go(void **state)
 	net_tunnel_filter_done(&f);
 }
 
+static void assert_probe_from(int fd, const struct net_ip *source)
+{
+	struct tunnel_probe p;
+
+	assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, WORLD_WAIT_MS), 1);
+	assert_int_equal(tunnel_probe_receive(fd, AF_INET, &p), 0);
+	assert_true(net_ip_equal(&p.source, source));
+}
+
+/* If an overlay has the probes' VNI, diverting them must not open it to other hosts. */
+static void probes_are_diverted_only_after_the_filter_has_admitted_them(void **state)
+{
+	const struct net_host h = {.netns_fd = world_netns(), .tag = "a", .netns_dir = world_dir};
+	const struct net_ip node = ip_of("127.0.0.2"), stranger = ip_of("127.0.0.3");
+	const struct tunnel_probe probe = {.to = "self"};
+	struct net_tunnel_filter f = {.local = ip_of("127.0.0.1")};
+	auto_close int diverted = -1, from_node = -1, from_stranger = -1;
+	struct err e = ERR_INIT;
+
+	world_run(h.netns_fd, "ip link set lo up");
+	diverted = tunnel_probe_open(&h, "self", TUNNEL_PROBE_DIVERTED, false, NULL);
+	from_node = tunnel_probe_open(&h, "node", &node, false, NULL);
+	from_stranger = tunnel_probe_open(&h, "stranger", &stranger, false, NULL);
+	assert_int_equal(raw_udp_mute(from_node, &node), 0);
+	*LIST_ADD(&f.sources) = (struct net_prefix){node, 32};
+	*LIST_ADD(&f.vnis) = 4097;
+	assert_ok(net_tunnel_filter_set(&h, &f, &e), &e);
+	tunnel_probe_send(&h, from_node, &f.local, &probe);
+	assert_probe_from(diverted, &node);
+	tunnel_probe_send(&h, from_stranger, &f.local, &probe);
+	assert_probe_from(diverted, &stranger);
+
+	*LIST_ADD(&f.vnis) = TUNNEL_PROBE_VNI >> 8;
+	assert_ok(net_tunnel_filter_set(&h, &f, &e), &e);
+	tunnel_probe_send(&h, from_stranger, &f.local, &probe);
+	tunnel_probe_send(&h, from_node, &f.local, &probe);
+	assert_probe_from(diverted, &node);
+	net_tunnel_filter_done(&f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(over_ipv4),
 		TEST(over_ipv6),
 		TEST(single_addresses_come_and_go),
+		TEST(probes_are_diverted_only_after_the_filter_has_admitted_them),
 	};
 	int rc;
 
