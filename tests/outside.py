@@ -186,7 +186,7 @@ def programs_root():
             _check_debian_version(package, _run("dpkg-query", "--admindir", directory / "var/lib/dpkg", "--show",
                                                 "--showformat=${Version}", package))
 
-    return _cached(f"{_debian_13_name('haproxy', 'restic')}-root", install)
+    return _cached(f"{_debian_13_name('haproxy', 'restic')}-root-with-notices", install)
 
 
 def _haproxy_3():

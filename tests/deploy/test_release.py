@@ -181,9 +181,61 @@ def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf,
     for package in packages:
         assert all(package.values()), package
         directory = tree / NOTICES / ("proxy" if package["FILES"].startswith(PROXY_LIB) else "")
-        notice = (directory / package["PACKAGE"] / "copyright").read_text()
-        for name in re.findall(r"common-licenses/([\w.-]*\w)", notice):
-            assert not Path("/usr/share/common-licenses", name).exists() or (tree / NOTICES / "common" / name).exists()
+        assert "copyright" in (directory / package["PACKAGE"] / "copyright").read_text().lower()
+
+
+def test_every_licence_that_a_notice_refers_to_is_included(tree):
+    named = {name for notice in (tree / NOTICES).rglob("copyright")
+             for name in re.findall(r"common-licenses/([\w.-]*\w)", notice.read_text())}
+    assert {"Apache-2.0", "LGPL-3", "MPL-2.0"} <= named
+    assert named - {path.name for path in (tree / NOTICES / "common").iterdir() if path.stat().st_size} == set()
+
+
+def test_every_source_that_debian_has_built_into_a_package_has_its_notices(tree, packages):
+    sources = set()
+    for root in "", outside.programs_root():
+        rows = run("dpkg-query", f"--admindir={root}/var/lib/dpkg", "--show",
+                   "--showformat=${Package} ${Version}\t${Built-Using}, ${Static-Built-Using}\n")
+        fields = dict(row.split("\t") for row in rows.splitlines())
+        sources |= {source for p in packages
+                    for source in re.findall(r"([^ ,]+) \(= (.*?)\)", fields.get(f"{p['PACKAGE']} {p['VERSION']}", ""))}
+    built_using = tree / NOTICES / "built-using"
+    assert sorted(map("=".join, sources)) == (built_using / "sources.txt").read_text().split()
+    for name, _ in sources:
+        assert "copyright" in (built_using / name / "copyright").read_text().lower(), name
+    runtime = re.search(r"compiled with go(\d+\.\d+)", run(tree / "libexec/restic", "version"))[1]
+    assert "The Go Authors" in (built_using / f"golang-{runtime}/copyright").read_text()
+    assert "MinIO" in (built_using / "golang-github-minio-minio-go-v7/NOTICE").read_text()
+
+
+def test_cached_notices_need_no_download(tmp_path):
+    (entry := tmp_path / "shoal/notices/unknown=1:2-3").mkdir(parents=True)
+    (entry / "copyright").write_text("cached")
+    for _ in range(2):
+        run(TOP / "deploy/sysroot", "--notices", "amd64", tmp_path / "root", entry.name,
+            env={**os.environ, "XDG_CACHE_HOME": str(tmp_path)})
+    assert (tmp_path / "root/usr/share/built-using/unknown/copyright").read_text() == "cached"
+
+
+def test_every_header_and_static_library_of_the_programs_has_its_notices(packages):
+    """The kernel's headers are exempt, because their licence does not extend to programs that use system calls."""
+    headers = {line.strip() for paragraph in run("ninja", "-C", BUILD, "-t", "deps").split("\n\n")
+               if not paragraph.startswith(("tests/", "bench/")) for line in paragraph.splitlines()
+               if line.startswith("    /usr/")}
+    links = run("ninja", "-C", BUILD, "-t", "commands", "-s", "bin/shoal", "bin/shoald", "bin/shoal-unpack",
+                "release/shoal-log-static", *STATIC - {"bin/shoal-log"})
+    archives = {run("cc", f"-print-file-name={name}").strip() for name in ("libc.a", "libgcc.a")}
+    for command in links.splitlines():
+        names = re.findall(r" (?:-l:|/usr/\S*/)(lib[\w-]+\.a)\b", command)
+        names += [f"lib{name}.a" for name in re.findall(r" -l(\w+)", command) if "-static" in command]
+        archives |= {run("cc", f"-print-file-name={name}").strip() for name in names}
+    embedded = [path for path in ("/usr/share/nodejs/xterm/package.json", "/usr/share/javascript/xterm/xterm.css")
+                if os.path.exists(path)]
+    owners = run("dpkg-query", "--search", *{os.path.realpath(path) for path in (*headers, *archives, *embedded)})
+    sources = set(run("dpkg-query", "--show", "--showformat=${source:Package}\n",
+                      *{line.partition(": ")[0] for line in owners.splitlines()}).split())
+    assert {"uthash", "raft", "libyaml", "zlib"} <= sources
+    assert sources - {p["SOURCE"] for p in packages} == {"linux"}
 
 
 def test_no_gpl2_only_library_is_linked_together_with_openssl(elf, packages):
@@ -314,11 +366,21 @@ def test_a_haproxy_whose_libraries_lack_a_symbol_is_refused(tmp_path):
     assert not list((tmp_path / "out").iterdir())
 
 
-def test_restic_is_0_18_or_later_and_listed_with_its_go_libraries(tree, packages):
+def test_restic_is_0_18_or_later_and_listed(tree, packages):
     version, = (p["VERSION"].partition("-")[0] for p in packages if p["PACKAGE"] == "restic")
     assert run(tree / "libexec/restic", "version").startswith(f"restic {version} ")
     assert tuple(map(int, version.split("."))) >= (0, 18)
-    assert "minio" in (tree / NOTICES / "restic/built-using.txt").read_text()
+
+
+@pytest.mark.slow
+def test_a_restic_without_the_notices_of_a_library_is_refused(tmp_path):
+    root = tmp_path / "root"
+    shutil.copytree(outside.programs_root(), root, symlinks=True, copy_function=os.symlink)
+    (root / "usr/bin/restic").unlink()  # dpkg must know its real path.
+    shutil.copy(outside.programs_root() / "usr/bin/restic", root / "usr/bin")
+    shutil.rmtree(root / "usr/share/built-using/golang-github-pkg-sftp")
+    done = attempt(RELEASE, "--build", BUILD, "--programs", root, "--tree", "--out", tmp_path / "out")
+    assert done.returncode == 1 and "lacks the notices" in done.stderr and not list((tmp_path / "out").iterdir())
 
 
 @pytest.mark.slow
