@@ -10,6 +10,7 @@
 #include "base/limits/swarm/dns_sync.h"
 
 #define TYPE_OTHER DNS_ANY
+#define RECORDS_CHANGED "its records changed while they were listed"
 
 static const char *const type_names[] = {[DNS_A] = "A",
 					 [DNS_NS] = "NS",
@@ -76,31 +77,59 @@ size_t cloudflare_page_read(const json_t *page, struct zone *z)
 	return n;
 }
 
+/* Adds a page's unknown records to the zone and returns their number, or -errno. */
+static int page_fetch(struct sync_run *r, unsigned number, json_int_t *ret_total, struct err *e)
+{
+	auto_free char *path = xasprintf("%s?order=name&per_page=%u&page=%u", r->records_path,
+					 LIMIT_CLOUDFLARE_PAGE, number);
+	json_auto_t *page = provider_call(&r->client, "GET", path, NULL, e);
+	const json_t *count = json_object_get(json_object_get(page, "result_info"), "total_count");
+
+	if (!page)
+		return e->code;
+	if (!json_is_integer(count))
+		return err_set(e, -EPROTO, "Cloudflare's list of records lacks their number");
+	*ret_total = json_integer_value(count);
+	return (int)cloudflare_page_read(page, &r->zone);
+}
+
+/*
+ * Reads the pages again, and fails if they have an unknown record. A deletion before the end of a
+ * page and an addition after it move a record to the page that was already read, and keep the
+ * count.
+ */
+static int records_confirm(struct sync_run *r, unsigned pages, json_int_t total, struct err *e)
+{
+	for (unsigned number = 1; number <= pages; number++) {
+		json_int_t count = 0;
+		const int n = page_fetch(r, number, &count, e);
+
+		if (n < 0)
+			return n;
+		if (n || count != total)
+			return err_set(e, -EBUSY, RECORDS_CHANGED);
+	}
+	return 0;
+}
+
 /* A name whose records the list has skipped would seem free, so the counts must agree. */
 static int records_list(struct sync_run *r, struct err *e)
 {
 	json_int_t total = 0, seen = 0;
 
 	for (unsigned number = 1; number <= LIMIT_CLOUDFLARE_PAGES; number++) {
-		auto_free char *path = xasprintf("%s?order=name&per_page=%u&page=%u",
-						 r->records_path, LIMIT_CLOUDFLARE_PAGE, number);
-		json_auto_t *page = provider_call(&r->client, "GET", path, NULL, e);
-		const json_t *count =
-			json_object_get(json_object_get(page, "result_info"), "total_count");
-		const size_t n = cloudflare_page_read(page, &r->zone);
+		json_int_t count = 0;
+		const int n = page_fetch(r, number, &count, e);
 
-		if (!page)
-			return e->code;
-		if (!json_is_integer(count))
-			return err_set(e, -EPROTO,
-				       "Cloudflare's list of records lacks their number");
+		if (n < 0)
+			return n;
 		if (number == 1)
-			total = json_integer_value(count);
-		seen += (json_int_t)n;
-		if (json_integer_value(count) != total || seen > total || (!n && seen < total))
-			return err_set(e, -EBUSY, "its records changed while they were listed");
+			total = count;
+		seen += n;
+		if (count != total || seen > total || (!n && seen < total))
+			return err_set(e, -EBUSY, RECORDS_CHANGED);
 		if (seen == total)
-			return 0;
+			return number > 1 ? records_confirm(r, number, total, e) : 0;
 	}
 	return err_set(e, -EFBIG, "the list of its records has more than %u pages",
 		       LIMIT_CLOUDFLARE_PAGES);

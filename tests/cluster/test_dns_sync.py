@@ -30,6 +30,8 @@ APEX, WWW, SHOP, WILDCARD = "example.com", "www.example.com", "shop.example.com"
 A, B, C, V6, OTHER = "192.0.2.1", "192.0.2.2", "192.0.2.3", "2001:db8::1", "198.51.100.9"
 RELAY_PORT = 5353
 LIMIT_CLOUDFLARE_PAGES, LIMIT_CLOUDFLARE_SPLITS, LIMIT_CLOUDFLARE_WAIT_S = 20, 16, 300
+LIMIT_CLOUDFLARE_FREE_BATCH, LIMIT_CLOUDFLARE_PAGE, LIMIT_CLOUDFLARE_RESPONSE = 200, 5000, 16 << 20
+LIMIT_DNS_SYNC_ADDRESSES, LIMIT_DNS_SYNC_BATCH, LIMIT_DNS_SYNC_PIPELINE = 12, 1000, 100
 
 
 def numbered(count):
@@ -98,7 +100,11 @@ class Zone:
 
     @contextlib.contextmanager
     def relay(self, before=lambda is_update: None, after=lambda is_update, response: response, per_connection=1000):
-        """Puts a relay in front of Knot. It closes the connection if `after` returns None."""
+        """
+        Puts a relay in front of Knot. It closes the connection if `after` returns None.
+
+        Yields a list that gets the number of requests on each connection.
+        """
         def message(stream):
             size = stream.read(2)
             return size and size + stream.read(*struct.unpack("!H", size))
@@ -111,9 +117,11 @@ class Zone:
                             converse(client, requests, knot, responses)
 
         def converse(client, requests, knot, responses):
+            counts.append(0)
             for _ in range(per_connection):
                 if not (request := message(requests)):
                     return
+                counts[-1] += 1
                 is_update = request[4] >> 3 == 5
                 before(is_update)
                 knot.sendall(request)
@@ -123,12 +131,12 @@ class Zone:
             client.shutdown(socket.SHUT_WR)
             requests.read()
 
-        direct, self.secret = self.secret, credentials("rfc2136", port=RELAY_PORT)
+        counts, direct, self.secret = [], self.secret, credentials("rfc2136", port=RELAY_PORT)
         with listen_in(self.dns.hub, HUB, RELAY_PORT) as server:
             thread = threading.Thread(target=serve)
             thread.start()
             try:
-                yield
+                yield counts
             finally:
                 self.secret = direct
                 server.shutdown(socket.SHUT_RDWR)
@@ -256,10 +264,11 @@ def test_ipv6_addresses_alone_do_not_hide_a_wildcard_from_ipv4_clients(zone, kin
 
 def test_the_longest_name_gets_the_most_addresses_in_a_subdomain(zone):
     name = ".".join(["a" * 63] * 3 + ["b" * 44, "apps", APEX])
-    addresses = [*(f"192.0.2.{n}" for n in range(1, 13)), *(f"2001:db8:1:2:3:4:5:{n}" for n in range(1, 13))]
+    addresses = [f"{prefix}{n + 1}" for prefix in ("192.0.2.", "2001:db8:1:2:3:4:5:")
+                 for n in range(LIMIT_DNS_SYNC_ADDRESSES)]
     assert len(name) == 253
     for state in "changed", "current":
-        assert states(zone.sync([name, WWW], [*addresses, OTHER], zone=f"apps.{APEX}")) == {name: state}
+        assert states(zone.sync([name, WWW], [*addresses, OTHER, V6], zone=f"apps.{APEX}")) == {name: state}
     assert zone.dns.addresses() == {name: set(addresses)}
 
 
@@ -429,9 +438,32 @@ def test_the_cause_of_a_validation_error_is_reported(zone):
 
 
 @cloudflare_only
-def test_a_paid_plan_gets_larger_batches(zone):
-    zone.cloudflare.plan = "pro"
-    assert zone.sync(numbered(250), [A, B, C])["Requests"] == 3
+@pytest.mark.parametrize("plan, limit", [("free", LIMIT_CLOUDFLARE_FREE_BATCH), ("pro", LIMIT_DNS_SYNC_BATCH)])
+def test_a_batch_has_as_many_changes_as_the_plan_allows(zone, plan, limit):
+    sizes, zone.cloudflare.plan, zone.dns.held = [], plan, True
+    zone.cloudflare.before = lambda method, path, body: body and sizes.append(len(body["posts"]))
+    zone.sync(numbered(limit // 4 + 1), [A, B, C])  # A name also has a marker.
+    assert sizes == [limit, 4]
+
+
+@cloudflare_only
+def test_a_zone_with_more_than_one_page_is_listed_twice(zone):
+    zone.dns.held = True
+    zone.cloudflare.batch({"posts": [{"name": name, "type": "A", "content": OTHER}
+                                     for name in numbered(LIMIT_CLOUDFLARE_PAGE)]})
+    assert zone.sync([], [A])["Requests"] == 2
+    zone.add(WWW, "A", OTHER)
+    result = zone.sync([WWW], [A])
+    assert (result["Requests"], states(result)) == (5, {WWW: "foreign"})
+
+
+@cloudflare_only
+def test_a_page_beyond_the_limit_of_its_size_changes_nothing(zone):
+    record = zone.cloudflare.add(SHOP, "A", OTHER, comment="x" * LIMIT_CLOUDFLARE_RESPONSE)
+    assert "cannot read the zone" in zone.sync([WWW], [A], code=errno.EMSGSIZE)["Error"]
+    assert WWW not in zone.dns.addresses()
+    record["comment"] = record["comment"][1000:]
+    assert states(zone.sync([WWW], [A])) == {WWW: "changed"}
 
 
 @cloudflare_only
@@ -454,6 +486,20 @@ def test_a_list_that_shifts_between_pages_is_not_used(zone):
     zone.cloudflare.page_limit, zone.cloudflare.before = 1, shift
     zone.sync([WWW], [A], code=errno.EBUSY)
     assert zone.dns.addresses() == {WWW: {OTHER}}
+
+
+@cloudflare_only
+def test_a_record_that_moves_to_a_page_that_was_read_is_not_overlooked(zone):
+    def shift(method, path, body):
+        if method == "GET" and zone.cloudflare.requests.count(("GET", RECORDS)) == 2:
+            zone.delete(SHOP, "A")
+            zone.add(f"zoo.{APEX}", "A", OTHER)
+
+    zone.add(SHOP, "A", OTHER)
+    zone.add(WWW, "A", OTHER)
+    zone.cloudflare.page_limit, zone.cloudflare.before = 1, shift
+    zone.sync([WWW], [A], code=errno.EBUSY)
+    assert states(zone.sync([WWW], [A])) == {WWW: "foreign"} and zone.dns.addresses()[WWW] == {OTHER}
 
 
 # ---- RFC 2136 ----
@@ -479,6 +525,13 @@ def test_a_server_may_close_the_connection_after_a_few_queries(zone):
     with zone.relay(per_connection=7):
         zone.sync(numbered(5), [A])
     assert zone.dns.addresses() == {name: {A} for name in numbered(5)}
+
+
+@rfc2136_only
+def test_a_connection_carries_a_limited_number_of_queries(zone):
+    with zone.relay() as counts:
+        zone.sync(numbered(LIMIT_DNS_SYNC_PIPELINE), [A])
+    assert max(counts) == LIMIT_DNS_SYNC_PIPELINE < sum(counts) / 2
 
 
 @rfc2136_only
