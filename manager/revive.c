@@ -321,6 +321,8 @@ static int cluster_renew(const struct cluster *old, const struct revive_self *se
 	c->generation.at = self->now_ns;
 	str_set(&c->generation.id, self->generation);
 	str_set(&c->generation.node, self->node);
+	/* Encryption may have been turned on since, and this choice would end it on all nodes. */
+	c->plain_accepted = false;
 	if (!self->cluster) {
 		changes_update(out, &old->o, &c->o, self->now_ns);
 		return 0;

@@ -144,6 +144,33 @@ def test_docker_and_every_recovery_keep_the_setting(make_cluster):
 
 
 @pytest.mark.slow
+def test_a_backup_that_accepts_plain_text_does_not_end_the_encryption_of_a_node(make_cluster):
+    """Not every kernel can turn encryption on after the backup, so w1 misses that it was turned off before."""
+    def is_plain():
+        return "now encrypts only the networks" in swarm.log("w1")
+
+    swarm = make_cluster(2, 1, formed=False)
+    pretend_ciphers(swarm, "m1", "w1")
+    swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "Encrypt": True})
+    join(swarm, "w1", "m1")
+    wait_for("w1 encrypts", lambda: "now encrypts all" in swarm.log("w1"))
+    swarm.tool("kill", "w1")
+    backup = ("--key-file", swarm.base / "backup.key", swarm.base / "backup")
+    with closing(Connection(swarm.socket("m1"), 120)) as waiting:
+        waiting.request("DELETE", "/swarm/encryption")
+        wait_for("the stored setting", lambda: not is_encrypted(swarm, "m1"))
+        succeed(swarm, "m1", "swarm", "backup", *backup)
+    swarm.tool("crash", "m1")
+    swarm.tool("start", "w1")
+    succeed(swarm, "m2", "swarm", "restore", "--take-over", *backup)
+    wait_for("the problem", lambda: is_plain() or "w1 encrypts all traffic, but the swarm does not" in str(
+        swarm.get("m2", "/problems")), 90)
+    assert not is_plain()
+    shoal(swarm, "m2", "swarm", "update", "--encrypt=false")
+    wait_for("w1 obeys the operator", is_plain)
+
+
+@pytest.mark.slow
 def test_plain_traffic_between_public_addresses_is_a_warning(make_cluster):
     swarm = make_cluster(1, 1, formed=False)
     route_through_hub(swarm, "m1", "198.51.100")
