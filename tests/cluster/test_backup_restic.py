@@ -193,6 +193,40 @@ def test_a_prune_that_finds_no_snapshots_deletes_nothing(swarm, db, repository):
     assert db.read() == "saved/saved"
 
 
+@pytest.mark.parametrize("swarm", ["release"], indirect=True)
+def test_a_prune_that_cannot_list_the_locks_spares_a_running_backup(swarm, db, repository):
+    """A backup of another host has a lock, and has uploaded a pack that no index names yet."""
+    def intercept(address, method, path):
+        """Spares the backups of the slot and of the state."""
+        return (path == "/locks/" and not db.slot()["Backup"].get("Running")
+                and not swarm.get("m1", "/backup")["SwarmStatePending"] and 404)
+
+    ok(swarm, "m1", "backup", "disable")  # Only the first retention of a day prunes.
+    lock = lock_add(repository, datetime.now(timezone.utc), exclusive=False)
+    (pack := repository.path / "data/ab" / ("ab" * 32)).parent.mkdir(exist_ok=True)
+    pack.write_bytes(b"x" * 100)
+    repository.enable(swarm)
+    repository.intercept = intercept
+    db.back_up("saved")
+    wait_for("the prune", lambda: not pack.exists() or "locks with 404" in retention(swarm).get("Error", ""), LONG_S,
+             show=lambda: retention(swarm))
+    del repository.intercept
+    assert pack.exists() and lock.exists()
+
+
+@pytest.mark.parametrize("swarm", ["release"], indirect=True)
+def test_a_backup_that_cannot_list_the_locks_does_not_run_beside_a_prune(swarm, db, repository):
+    first, lock = back_up(swarm, db, "first"), lock_add(repository, datetime.now(timezone.utc))
+    db.write("second")
+    with repository.answering("m1", "GET /locks/", lambda: 404):
+        assert "listing of locks with 404" in fails(swarm, "m1", "backup", "run", "db")
+    assert repository.files("locks") == {lock.name} and db.slot()["Backup"]["Snapshot"] == first
+    lock.unlink()
+    statuses = [404, 404]
+    with repository.answering("m1", "GET /locks/", lambda: statuses and statuses.pop()):
+        assert db.back_up("second") in repository.files("snapshots") - {first} and not statuses
+
+
 def test_a_damaged_cache_fails_no_backup(swarm, db, repository):
     def spoil(pattern):
         for path in cached(swarm, pattern):

@@ -24,6 +24,9 @@
 	"IdentityFile /secrets/ssh-key\nIdentitiesOnly yes\nBatchMode yes\n"   \
 	"UserKnownHostsFile /secrets/known-hosts\nStrictHostKeyChecking yes\n" \
 	"UpdateHostKeys no\nConnectTimeout 30\nServerAliveInterval 15"
+#define LOCKS_UNSEEN                                                                        \
+	"the server has answered the listing of locks with 404; check it and any proxy in " \
+	"front of it"
 #define TEXT_FILE(target, text)                              \
 	{                                                    \
 		(target), (text), strlen(str_or_empty(text)) \
@@ -57,7 +60,7 @@ struct restic {
 	struct restic_report report;          /* of the step */
 	char last_message[LIMIT_TOOL_ERRORS]; /* of the step; retries repeat it */
 	bool abandoned;                       /* the step was killed in order to repeat it */
-	bool aborted;                         /* `prune` was killed before it deleted everything */
+	bool aborted;                         /* `prune` was killed before it deleted anything */
 	unsigned repeats;                     /* of the command, after a failure that may pass */
 	unsigned ssh_repeats;                 /* of steps whose ssh has failed without a message */
 
@@ -256,12 +259,32 @@ static void restic_on_message(struct restic *r, char *line)
 	}
 }
 
+/* Stops a command that has not seen the others' locks. A backup is repeated. */
+static void restic_on_locks_unseen(struct restic *r)
+{
+	if (!str_same(r->args.v[0], "prune")) {
+		tool_kill(r->tool);
+		return;
+	}
+	r->aborted = true;
+	restic_fail(r, -EIO, LOCKS_UNSEEN);
+	tool_abort(r->tool);
+}
+
 static void restic_on_error_line(void *arg, char *line)
 {
 	struct restic *r = arg;
-	char *text = restic_line_text(line);
-	size_t size = strlen(line) + 1, text_len = strlen(text), n = 0;
+	size_t size = strlen(line) + 1, text_len, n = 0;
+	char *text;
 
+	if (restic_report_trace_add(&r->report, line)) {
+		*line = '\0';
+		if (r->report.locks_unseen)
+			restic_on_locks_unseen(r);
+		return;
+	}
+	text = restic_line_text(line);
+	text_len = strlen(text);
 	if (r->command.error_line)
 		r->command.error_line(r->command.arg, line);
 	*line = '\0';
@@ -340,6 +363,11 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 		restic_end(r);
 	} else if (r->aborted) {
 		restic_end_stalled(r);
+	} else if (report->locks_unseen && r->err.code) {
+		restic_end(r);
+	} else if (report->locks_unseen) {
+		memcpy(r->holder, r->host, sizeof r->holder);
+		restic_lock_wait(r, LOCKS_UNSEEN);
 	} else if (status == 0 && r->step == STEP_COMMAND && listing_is_doubtful(r)) {
 		r->repeats++;
 		restic_step_start(r);
@@ -554,7 +582,7 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 	if (r->repository.rehearsal && !c->read_only)
 		(void)err_set(&r->err, -EROFS, REPOSITORY_REHEARSAL);
 	else
-		(void)restic_access_init(&r->access, &r->repository, &r->err);
+		(void)restic_access_init(&r->access, &r->repository, r->args.v[0], &r->err);
 	restic_descriptors_open(r, c);
 	restic_host_choose(r);
 	DL_APPEND(runs, r);

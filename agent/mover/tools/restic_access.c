@@ -4,6 +4,7 @@
 #include "agent/mover/tools/restic_access.h"
 
 #include "agent/engine/engine_restic.h"
+#include "agent/mover/tools/restic_report.h"
 #include "agent/tool/tool.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
@@ -24,7 +25,7 @@ static bool variable_is_one_of(const char *variable, const char *const *names)
 	return *names;
 }
 
-static int variables_split(struct restic_access *a, char *text, struct err *e)
+static int variables_split(struct restic_access *a, char *text, const char *command, struct err *e)
 {
 	while (text) {
 		char *line = strsep(&text, "\n");
@@ -47,6 +48,8 @@ static int variables_split(struct restic_access *a, char *text, struct err *e)
 	}
 	*LIST_ADD(&a->env) = "SSL_CERT_DIR=" RESTIC_CA_DIR;
 	*LIST_ADD(&a->env) = "RESTIC_PROGRESS_FPS=1";
+	if (a->rest && str_is_one_of(command, (const char *[]){"backup", "prune", NULL}))
+		*LIST_ADD(&a->env) = RESTIC_TRACE;
 	*LIST_ADD(&a->env) = NULL;
 	return 0;
 }
@@ -61,7 +64,8 @@ static bool s3_url_has_bucket(const char *url)
 	return slash && slash[1];
 }
 
-int restic_access_init(struct restic_access *a, const struct repository *r, struct err *e)
+int restic_access_init(struct restic_access *a, const struct repository *r, const char *command,
+		       struct err *e)
 {
 	*a = (struct restic_access){.size = r->url.n + r->environment.n + 2};
 	a->url = a->text = secret_new(a->size);
@@ -89,7 +93,7 @@ int restic_access_init(struct restic_access *a, const struct repository *r, stru
 		return err_set(e, -EINVAL, "the password contains a NUL byte; choose another");
 	if (str_is_set(r->id) && !restic_id_is_valid(r->id))
 		return err_set(e, -EINVAL, "the repository's ID is invalid");
-	return variables_split(a, a->text + r->url.n + 1, e);
+	return variables_split(a, a->text + r->url.n + 1, command, e);
 }
 
 void restic_access_done(struct restic_access *a)
@@ -102,7 +106,7 @@ int engine_restic_check(const struct repository *r, struct err *e)
 {
 	CLEANUP(restic_access_done) struct restic_access a;
 
-	return restic_access_init(&a, r, e);
+	return restic_access_init(&a, r, "", e);
 }
 
 void restic_access_hide(const struct restic_access *a, char *line)

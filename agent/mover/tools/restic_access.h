@@ -17,8 +17,9 @@ struct restic_access {
 	LIST_OF(const char *) env; /* NAME=VALUE; ends with NULL */
 };
 
-/* Checks and splits the settings. Call restic_access_done() in either case. */
-int restic_access_init(struct restic_access *a, const struct repository *r, struct err *e);
+/* Checks and splits the settings for a command of restic. Always call restic_access_done(). */
+int restic_access_init(struct restic_access *a, const struct repository *r, const char *command,
+		       struct err *e);
 void restic_access_done(struct restic_access *a);
 /* Overwrites the credentials in a line of restic's output. */
 void restic_access_hide(const struct restic_access *a, char *line);

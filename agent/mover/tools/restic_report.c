@@ -127,6 +127,24 @@ void restic_report_describe(const struct restic_report *r, struct buf *ret)
 		(void)buf_addf(ret, " and %u more", r->skipped - 1);
 }
 
+/* ---- The trace ---- */
+
+/* A line has a source position, a function, a goroutine and a message, separated by tabs. */
+bool restic_report_trace_add(struct restic_report *r, const char *line)
+{
+	const char *tab = strrchr(line, '\t');
+
+	if (!tab || !(str_has_prefix(line, "logger/") || str_has_prefix(line, "rest/")))
+		return str_same(line, "debug enabled");
+	r->lock_saved |= str_has_prefix(tab, "\tSave(<lock/");
+	r->locks_unseen |= r->locks_pending && str_same(tab, "\t  list err <nil>");
+	if (str_same(tab, "\tList(lock)"))
+		r->locks_pending = r->lock_saved;
+	else if (str_has_prefix(tab, "\tparsing API ") || str_has_prefix(tab, "\t  list err "))
+		r->locks_pending = false;
+	return true;
+}
+
 /* ---- Lines and the exit status ---- */
 
 /*

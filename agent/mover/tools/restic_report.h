@@ -11,6 +11,8 @@
 
 #define RESTIC_HOST_BYTES 64
 #define RESTIC_SHORT_ID_LEN 8
+/* Makes restic log its uploads and listings to stderr. See "Debug Logs" in its manual. */
+#define RESTIC_TRACE "DEBUG_FUNCS=logger.*.Save,logger.*.List,rest.*.listv?"
 
 struct restic_report {
 	const struct strs *args; /* of the command; borrowed. It may end with NULL */
@@ -28,6 +30,9 @@ struct restic_report {
 	bool snapshot_vanished;                /* one was removed after it had been listed */
 	bool corrupt;                          /* a file's contents did not match its name */
 
+	bool lock_saved;    /* from the trace: it has stored its own lock */
+	bool locks_pending; /* it is listing the locks after that, and has not received a list */
+	bool locks_unseen;  /* such a listing has ended without a list and without an error */
 	bool lock_vanished; /* it is retrying a lock that was removed after its listing */
 	bool ssh_failed;    /* it could not start its SFTP session */
 	bool ssh_warned;    /* ssh has begun its long warning about a changed host key */
@@ -43,6 +48,8 @@ char *restic_line_text(const char *line);
 bool restic_line_lacks_reason(const char *line);
 /* Returns whether a line of stdout reports that `prune` has found no snapshot. */
 bool restic_line_reports_no_snapshots(const char *line);
+/* Records a line of stderr and returns true if it is one that RESTIC_TRACE has caused. */
+bool restic_report_trace_add(struct restic_report *r, const char *line);
 /* Records one line of a text. Shortens it to what a user needs, which may be nothing. */
 void restic_report_add(struct restic_report *r, char *line);
 /* Returns the command's status (engine_restic.h). `exit_status` is that of agent/tool/tool.h. */

@@ -29,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	assert(strlen(message) <= len);
 	restic_report_add(&(struct restic_report){.args = &args}, message);
+	(void)restic_report_trace_add(&(struct restic_report){0}, text);
 	restic_findings_add(&(struct restic_findings){0}, text);
 	(void)restic_snapshots_parse((const char *)data, size, &list, NULL);
 	LIST_EACH (s, &list) {
@@ -37,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		STRS_EACH (volume, &s->volumes)
 			assert(!strchr(volume, '/'));
 	}
-	if (restic_access_init(&access, &r, NULL) == 0) {
+	if (restic_access_init(&access, &r, "backup", NULL) == 0) {
 		restic_access_hide(&access, text);
 		assert(strlen(text) == len);
 	}
