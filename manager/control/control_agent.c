@@ -13,6 +13,7 @@
 #include "model/problem/reason.h"
 #include "manager/control/control.h"
 #include "manager/rules/cluster/node_cert.h"
+#include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/status_codes.h"
@@ -89,6 +90,9 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 		if (!old || !old->node || strcmp(old->node, r->id) != 0 ||
 		    !report_is_news(old, &report->status))
 			continue;
+		if (task_state_final(report->status.state) && report->status.container &&
+		    str_is_set(report->status.container->container))
+			service_task_volumes_record(c->view, old, c->now_ns, c->out);
 		/* The reaper would delete it at once, so storing the status would be wasted. */
 		if (old->desired == TASK_REMOVE && task_state_final(report->status.state)) {
 			changes_delete(c->out, &old->o);

@@ -261,6 +261,25 @@ static bool writer_await(struct controller_step *step, const struct service *svc
 	return text != NULL;
 }
 
+/* Returns true, and says why, if an earlier task may have created volumes that nobody knows of. */
+static bool predecessor_await(struct controller_step *step, const struct service *svc,
+			      const struct task *t, const struct sticky_slot *slot)
+{
+	struct bytes data;
+
+	if (slot->seen.n || !node_id_is_ready(step->store, slot->node) ||
+	    !slot_is_stopping_on(step->store, t, slot->node))
+		return false;
+	data = service_slot_data(step->store, svc, t->slot, slot->node);
+	free(data.p);
+	if (data.n)
+		task_explain(
+			step, t, REASON_VOLUME_IN_USE,
+			"waiting for the slot's previous task to end, because its node has not "
+			"reported its volumes");
+	return data.n > 0;
+}
+
 /* Returns whether the task succeeds one that was stopped for an operation which has then failed. */
 static bool task_resumes(const struct store *s, const struct task *t, const struct slot_set *group)
 {
@@ -379,7 +398,8 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		data_wait_explain(step, lacking ? lacking : set.v, t, buf_text(&doubt));
 		return true;
 	}
-	if (writer_await(step, svc, t, id))
+	if (writer_await(step, svc, t, id) ||
+	    (always && bound && predecessor_await(step, svc, t, slot)))
 		return true;
 	if (!id && set.n > 1)
 		task_place_first(c, step, g, &set, t);

@@ -81,8 +81,8 @@ bool target_users_stop(struct slot_step *x, const struct slot_operation *op)
 /* ---- Binding ---- */
 
 /*
- * A volume that the slot has had and that was not installed stays missing, so its task waits. For
- * any other that was not installed, it waits while another node has it.
+ * The task waits while the node does not report an installed volume, or one that the slot has had.
+ * For any other, it waits while another node has it.
  */
 static void slot_bind(const struct store *s, const struct service *svc,
 		      struct sticky_status *status, uint64_t slot, const char *node,
@@ -91,12 +91,15 @@ static void slot_bind(const struct store *s, const struct service *svc,
 	struct bytes missing =
 		sticky_digest_select(&sticky_slot_put(status, slot)->seen, installed, false);
 	struct bytes mounted = service_slot_data(s, svc, slot, node);
+	struct bytes arrived = sticky_digest_select(&mounted, installed, true);
 
 	service_sticky_bind(s, status, slot, node, true);
 	sticky_slot_put(status, slot)->seen = missing;
+	sticky_digest_merge(&sticky_slot_put(status, slot)->seen, &arrived);
 	sticky_digest_merge(&sticky_slot_put(status, slot)->left, &mounted);
 	sticky_digest_remove(&sticky_slot_put(status, slot)->left, installed);
 	free(mounted.p);
+	free(arrived.p);
 }
 
 static void service_bind(const struct slot_step *x, const struct service *svc, const char *node,

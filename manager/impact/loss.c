@@ -18,6 +18,7 @@
 #include "manager/rules/slot_volumes.h"
 #include "manager/store/store_branch.h"
 #include "manager/store/store_time.h"
+#include "model/swarm/bindings.h"
 
 /* From the loss until the leader has the standby's report that the lease has lapsed. */
 #define LAPSE_NS ((LIMIT_WRITER_LEASE_MS + LIMIT_WRITER_MARGIN_MS + 2000) * NS_PER_MS)
@@ -192,6 +193,34 @@ static bool loss_reached(struct loss *l, int64_t at_ns)
 	return at_ns <= l->now;
 }
 
+/* Applies the node's report of the volumes that the slot's operation installs there. */
+static void installed_volumes_report(struct loss *l, const struct slot_data *d)
+{
+	const struct node *n = store_node(l->store, d->operation->to);
+	CLEANUP(strmap_done) struct strmap volumes = {0};
+	const struct object *old;
+	struct sticky_volumes *has;
+	struct changes c;
+	void *edit;
+
+	if (!n)
+		return;
+	/* An older leader stores the report in the node's description. */
+	old = n->description.volumes ? &n->o : store_get(l->store, KIND_NODE_VOLUMES, n->o.id);
+	edit = old ? object_clone(old) : object_new(KIND_NODE_VOLUMES, n->o.id, l->now);
+	has = n->description.volumes ? ((struct node *)edit)->description.volumes
+				     : &((struct node_volumes *)edit)->volumes;
+	slot_operation_volumes(d, &volumes);
+	LIST_EACH (volume, &volumes)
+		sticky_digest_add(&has->names, volume->key);
+	changes_init(&c);
+	if (old)
+		changes_update(&c, old, edit, l->now);
+	else
+		changes_create(&c, edit);
+	loss_apply(l, &c);
+}
+
 /* Adds what the slot's standby would report now: that the lease has lapsed, or its installation. */
 static void standby_report(struct loss *l, const struct slot_data *d, struct changes *c)
 {
@@ -213,6 +242,8 @@ static void standby_report(struct loss *l, const struct slot_data *d, struct cha
 	else
 		edit->operation->done = true;
 	changes_update(c, &d->o, &edit->o, l->now);
+	if (!lapses)
+		installed_volumes_report(l, d);
 }
 
 /* Adds the end of a task that was told to stop, once it has used its whole grace period. */

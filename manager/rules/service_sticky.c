@@ -192,6 +192,43 @@ struct bytes service_task_volumes(const struct store *s, const struct task *t)
 	return slot->seen;
 }
 
+/* Returns the service's new version in `out`, which is added if necessary, and its position. */
+static struct service *service_edit(const struct service *svc, int64_t now_ns, struct changes *out,
+				    size_t *ret_at)
+{
+	*ret_at = changes_find(out, KIND_SERVICE, svc->o.id);
+	if (*ret_at == out->n)
+		changes_update(out, &svc->o, object_clone(&svc->o), now_ns);
+	return (struct service *)out->v[*ret_at].object;
+}
+
+void service_task_volumes_record(const struct store *s, const struct task *t, int64_t now_ns,
+				 struct changes *out)
+{
+	const struct service *svc = store_service(s, t->service);
+	const struct sticky_slot *slot = svc ? sticky_slot_find(svc->sticky, t->slot) : NULL;
+	const struct template *tpl =
+		slot ? store_template(s, t->service, t->template_version) : NULL;
+	struct service as;
+	struct bytes unseen;
+	size_t at;
+
+	if (!tpl || svc->pending_delete || slot->removed || !str_same(slot->node, t->node))
+		return;
+	as = (struct service){.spec = svc->spec};
+	as.spec.task = tpl->spec;
+	unseen = service_slot_data(s, &as, t->slot, t->node);
+	sticky_digest_remove(&unseen, &slot->seen);
+	sticky_digest_remove(&unseen, &slot->earlier);
+	if (unseen.n) {
+		struct service *edit = service_edit(svc, now_ns, out, &at);
+
+		sticky_digest_merge(&sticky_slot_put(edit->sticky, t->slot)->seen, &unseen);
+		changes_edited(out, at);
+	}
+	free(unseen.p);
+}
+
 bool service_overlap_changed(const struct service *old, const struct service *cur)
 {
 	return old && old->spec_version != cur->spec_version &&

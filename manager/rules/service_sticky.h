@@ -28,6 +28,12 @@ bool service_overlap_is_unsafe(const struct service_spec *spec);
 enum task_overlap service_task_overlap(const struct service *svc, const struct task *t);
 /* Returns a borrowed digest of the volumes that the task must find on its node. */
 struct bytes service_task_volumes(const struct store *s, const struct task *t);
+/*
+ * Records in `out` that the task's container has had its volumes, which the node may never have
+ * reported. Later tasks of a sticky slot then wait for them instead of creating them.
+ */
+void service_task_volumes_record(const struct store *s, const struct task *t, int64_t now_ns,
+				 struct changes *out);
 /* Returns whether the overlap differs for tasks that store data. `old` may be NULL. */
 bool service_overlap_changed(const struct service *old, const struct service *cur);
 

@@ -8,7 +8,7 @@ from failoverlib import LeasedSlot
 from managerlib import set_role, wait_manager
 from movelib import Slot, shoal
 from swarmlib import IMAGE, Refused
-from waiting import assert_stays
+from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 2), pytest.mark.usefixtures("mended"),
               pytest.mark.timers("boot-wait=1s")]
@@ -83,6 +83,32 @@ def test_an_assigned_task_does_not_create_a_lost_volume_again(swarm):
     assert_stays("there is no empty volume", lambda: not volume.exists(), 3)
     shoal(swarm, "service", "bind", f"{slot.name}.1", "w1")
     slot.assert_writes_on("w1")
+
+
+def test_a_volume_that_is_lost_before_its_first_report_is_not_created_again(swarm):
+    """The paused manager never reads what w1 sends about the first task."""
+    def tasks():
+        return swarm.tasks("m1", "early", running=False)
+
+    volume = swarm.dir / "w1/data/volumes/early"
+    swarm.tool("pause", "w1")
+    shoal(swarm, "service", "create", "--detach", "--no-resolve-image", "--name=early", "--restart-delay=0s",
+          "--label=shoal.placement.sticky=true", "--constraint=node.hostname==w1", "--mount=source=early,target=/data",
+          "--stop-grace-period=0s", IMAGE, "sh", "-c", "touch /data/written; exec sleep 1000000")
+    wait_for("the assignment", lambda: [t["Status"]["State"] for t in tasks()] == ["assigned"])
+    swarm.tool("pause", "m1")
+    swarm.tool("resume", "w1")
+    wait_for("the write", (volume / "_data/written").exists, 60, show=lambda: swarm.log("w1"))
+    swarm.tool("crash", "w1")
+    swarm.tool("kill", "m1")
+    shutil.rmtree(volume)
+    swarm.tool("start", "m1")
+    shoal(swarm, "service", "update", "--detach", "--force", "early")
+    swarm.tool("start", "w1")
+    wait_for("the slot waits", lambda: volume.exists() or "waiting for its data" in str(tasks()), 90, show=tasks)
+    assert not volume.exists()
+    shoal(swarm, "service", "bind", "early.1", "w1")
+    wait_for("a task on a new volume", (volume / "_data/written").exists, 60, show=tasks)
 
 
 def test_a_restarted_only_manager_keeps_the_lease_of_a_lost_standby_until_told(swarm):

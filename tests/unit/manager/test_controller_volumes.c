@@ -65,6 +65,20 @@ static void a_move_holds_the_slot_only_after_the_first_pass(void **state)
 	assert_null(data());
 }
 
+static void a_moved_task_waits_for_a_volume_that_its_new_node_does_not_report(void **state)
+{
+	swarm_start(NULL);
+	REPORT("n1", "data");
+	REPORT("n2", "other");
+	assert_ok(request(CONTROL_SLOT_MOVE, "n2"), &last);
+	time_pass(MINUTE);
+	assert_int_equal(data()->operation->phase, OPERATION_SUCCEEDED);
+	assert_string_equal(db_node(), "");
+	assert_says(task_in(c, db()->o.id, 1)->status.err, "n2 no longer has a volume");
+	REPORT("n2", "other", "data");
+	assert_string_equal(db_node(), "n2");
+}
+
 static void a_failure_at_any_step_returns_the_task_even_to_a_paused_node(void **state)
 {
 	static const enum volume_action steps[] = {ORDER_PREPARE, ORDER_SEND_LIVE, ORDER_SEND_FINAL,
@@ -578,6 +592,7 @@ int main(void)
 #define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_move_holds_the_slot_only_after_the_first_pass),
+		SWARM_TEST(a_moved_task_waits_for_a_volume_that_its_new_node_does_not_report),
 		SWARM_TEST(a_failure_at_any_step_returns_the_task_even_to_a_paused_node),
 		SWARM_TEST(a_cancel_undoes_an_installation_that_has_just_succeeded),
 		SWARM_TEST(a_copy_waits_for_a_node_that_is_down_until_the_limit),

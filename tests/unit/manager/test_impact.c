@@ -157,6 +157,7 @@ static void a_manual_standby_keeps_the_data_but_not_the_service(void **state)
 static void an_automatic_failover_interrupts_the_service_unless_its_copy_is_too_old(void **state)
 {
 	managers_start(AUTOMATIC);
+	REPORT("n2", "other");
 	assert_row(service_row("n1", "db"), IMPACT_INTERRUPTED, "writes-since-standby");
 	assert_in_range(service_row("n1", "db")->downtime, 15 * SECOND, 30 * SECOND);
 	time_pass(HOUR);
