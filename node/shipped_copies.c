@@ -16,6 +16,7 @@
 #include "base/timers.h"
 #include "manager/member/member.h"
 #include "manager/rules/shipped_files.h"
+#include "manager/session/sharing.h"
 #include "model/service/mount.h"
 
 #define RETRY_FIRST_MS 1000
@@ -35,6 +36,7 @@ struct shipped_copies {
 	void (*changed)(void *arg);
 	void *arg;
 	struct store_watch watch;
+	struct originals_query deployments; /* receives the sources that are about to be deployed */
 	struct world_timer timer;
 	struct strs templates; /* the IDs of new ones, whose sources are not queued yet */
 	struct strs queue;     /* the last comes next */
@@ -217,6 +219,16 @@ static void copies_on_changed(void *arg, const struct object *old, const struct 
 	world_timer_start(manager_world(c->manager), &c->timer, 0);
 }
 
+static void copies_on_wanted(struct originals_query *q, const char *source)
+{
+	struct shipped_copies *c = container_of(q, struct shipped_copies, deployments);
+
+	if (strs_has(&c->queue, source) || (c->copy && str_same(c->copy->source, source)))
+		return;
+	strs_add(&c->queue, source);
+	world_timer_start(manager_world(c->manager), &c->timer, 0);
+}
+
 static void copies_on_applied(void *arg, uint64_t version, bool swapped)
 {
 	struct shipped_copies *c = arg;
@@ -238,10 +250,12 @@ struct shipped_copies *shipped_copies_start(struct manager *m, struct engine *en
 		.changed = changed,
 		.arg = arg,
 		.watch = {.changed = copies_on_changed, .applied = copies_on_applied, .arg = c},
+		.deployments.wanted = copies_on_wanted,
 		.timer.fire = copies_fire,
 		.check_ms = UINT64_MAX,
 		.retry_ms = RETRY_FIRST_MS};
 	store_watch_add(manager_store(m), &c->watch);
+	sharing_originals_open(m, &c->deployments);
 	if (store_count(manager_store(m), KIND_TEMPLATE) ||
 	    store_count(manager_store(m), KIND_STACK_VERSION))
 		copies_on_applied(c, 0, true);
@@ -258,6 +272,7 @@ void shipped_copies_stop(struct shipped_copies *c)
 	} else if (c->copy) {
 		c->copy->c = NULL;
 	}
+	sharing_originals_cancel(&c->deployments);
 	store_watch_remove(manager_store(c->manager), &c->watch);
 	world_timer_stop(manager_world(c->manager), &c->timer);
 	strs_done(&c->templates);

@@ -1,9 +1,10 @@
 /*
  * Keeps a copy of all needed shipped files (manager/rules/shipped_files.h) on a manager's node.
  *
- * One manager receives the files. Each of the others downloads them as soon as its store has a
- * template that mounts them, and checks all its copies from time to time. The sources that it
- * cannot get go into its node's description, from which the managers derive a problem.
+ * One manager receives the files. Each of the others downloads them when a deployment asks for
+ * them or its store has a template that mounts them, and checks all its copies from time to time.
+ * The sources that it cannot get go into its node's description, from which the managers derive a
+ * problem.
  */
 #pragma once
 

@@ -1,21 +1,30 @@
 /*
- * Tells another node of which images this manager's node has the original. See model/wire/share.h.
+ * Tells another node of which images this manager's node has the original, and which shipped
+ * files it has. See model/wire/share.h.
  */
+#include "agent/engine/engine_shipped.h"
 #include "agent/share/share_impl.h"
+#include "model/value/shipped.h"
 #include "runtime/image/store/store_task.h"
 
 struct originals_job {
 	struct job job;
 	struct share *share;
 	struct share_order order;
+	bool with_images;
 	struct strs found;
 };
 
 static void originals_run(struct job *j)
 {
 	struct originals_job *o = container_of(j, struct originals_job, job);
+	struct engine *engine = o->share->engine;
 
-	j->status = image_originals(o->share->engine->images, &o->order.keep, &o->found, &j->err);
+	STRS_EACH (source, &o->order.keep)
+		if (shipped_is_source(source) && engine_shipped_find(engine, source, NULL) > 0)
+			strs_add(&o->found, source);
+	if (o->with_images)
+		j->status = image_originals(engine->images, &o->order.keep, &o->found, &j->err);
 }
 
 static void originals_done(struct job *j)
@@ -40,11 +49,12 @@ void originals_handle(struct share *h, const struct share_order *order)
 {
 	struct originals_job *o;
 
-	/* An original that this node would not send is no substitute for a copy. */
-	if (h->link.off || h->engine->closing)
+	if (h->engine->closing)
 		return;
 	o = xcalloc(1, sizeof *o);
 	o->share = h;
+	/* An original that this node would not send is no substitute for a copy. */
+	o->with_images = !h->link.off;
 	o->job.run = originals_run;
 	o->job.done = originals_done;
 	table_copy(&share_order_table, &o->order, order);

@@ -56,6 +56,8 @@ static void change_gone(struct api_req *r)
 
 	if (c->waiter) {
 		stack_wait_cancel(c->waiter);
+	} else if (c->awaits_copies) {
+		c->cancelled = true;
 	} else if (c->reader || c->plan) {
 		compose_reader_cancel(TAKE_PTR(c->reader));
 		plan_free(TAKE_PTR(c->plan));
@@ -406,7 +408,7 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 	stack_files_advise(c, manager_store(m));
 	stack_request_fill(c, manager_store(m));
 	c->resolved = images_resolved;
-	stack_images_resolve(c, manager_store(m));
+	stack_files_replicate(c, m);
 }
 
 static void source_translate(void *arg)

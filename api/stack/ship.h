@@ -21,6 +21,11 @@ void stack_files_pack(struct stack_change *c, const struct store *store,
  * reading has no errors.
  */
 bool stack_files_accept(struct stack_change *c, const struct store *store);
+/*
+ * Waits until a majority of the managers has the shipped files of the request's services, and then
+ * calls stack_images_resolve(). After a failure, or once `cancelled` is set, it calls c->resolved.
+ */
+void stack_files_replicate(struct stack_change *c, struct manager *m);
 /* Warns about relative bind sources that are no longer shipped, or that a task's node may lack. */
 void stack_files_advise(struct stack_change *c, const struct store *store);
 

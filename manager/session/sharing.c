@@ -34,16 +34,32 @@ struct sharing {
 
 /* Orders */
 
+/* Returns whether the order is a manager's query for this manager's originals. */
+static bool order_is_managers_query(const struct sharing *h, const struct share_order *o)
+{
+	const struct node *seeker = o->kind == SHARE_FIND_ORIGINALS && o->seeker
+					    ? store_node(manager_store(h->manager), o->seeker)
+					    : NULL;
+
+	return seeker && seeker->spec.role == ROLE_MANAGER &&
+	       str_same(o->node, manager_self(h->manager));
+}
+
 /* Delivers an order to its node and its sources, if they have sessions here. */
 static void order_deliver(struct sharing *h, const struct share_order *o, const void *p, size_t n)
 {
 	struct dispatcher *d = manager_services(h->manager)->dispatcher;
 	auto_frame *f = frame_copy(SESSION_SHARE, p, n);
 
-	for (struct originals_query *q = h->queries; q; q = q->next)
-		if (o->kind == SHARE_ORIGINALS && o->query == q->number && o->id)
+	for (struct originals_query *q = h->queries; q; q = q->next) {
+		if (q->found && o->kind == SHARE_ORIGINALS && o->query == q->number && o->id)
 			STRS_EACH (image, &o->keep)
 				q->found(q, image, o->id);
+		if (q->wanted && order_is_managers_query(h, o))
+			STRS_EACH (source, &o->keep)
+				if (shipped_is_source(source))
+					q->wanted(q, source);
+	}
 	LIST_EACH (source, &o->sources)
 		dispatcher_send(d, str_or_empty(source->node), f);
 	dispatcher_send(d, o->node, f);
@@ -315,7 +331,7 @@ void sharing_noted(struct sharing *h, bool from_leader, const struct frame_view 
 void sharing_originals_open(struct manager *m, struct originals_query *q)
 {
 	q->sharing = manager_services(m)->sharing;
-	q->number = world_random_u64(manager_world(m));
+	q->number = q->found ? world_random_u64(manager_world(m)) : 0;
 	LL_PREPEND(q->sharing->queries, q);
 }
 
@@ -332,6 +348,17 @@ void sharing_originals_query(struct originals_query *q, const struct strs *image
 		r.ids = (struct strs){images->v + i, MIN_OF(images->n - i, (size_t)QUERY_IMAGES)};
 		report_pass_on(q->sharing, &r);
 	}
+}
+
+bool sharing_originals_voters(const struct originals_query *q, struct strs *ret)
+{
+	const struct raft_member *members = NULL;
+	size_t n = q->sharing ? raft_node_members(manager_raft(q->sharing->manager), &members) : 0;
+
+	for (size_t i = 0; i < n; i++)
+		if (members[i].role == RAFT_NODE_VOTER)
+			strs_add(ret, members[i].node);
+	return q->sharing != NULL;
 }
 
 void sharing_originals_cancel(struct originals_query *q)

@@ -356,7 +356,7 @@ static void images_resolve(struct commit_deploy *d)
 	STRS_EACH (image, &c->reading.built_images)
 		strmap_set(&c->images.pinned, image, image);
 	d->busy = true;
-	stack_images_resolve(c, manager_store(d->manager));
+	stack_files_replicate(c, d->manager);
 }
 
 /* ---- The files ---- */

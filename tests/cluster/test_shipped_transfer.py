@@ -7,15 +7,18 @@ is a new server for a rebuild. All nodes have turned off the sharing of images.
 
 import contextlib
 import json
+import os
 import shutil
 import sqlite3
 import time
 from pathlib import Path
 
 import pytest
+from managerlib import all_vote
+from movelib import slow_link
 from repositorylib import LONG_S, Repository, ok, shoal
 from shippedlib import Shipped
-from swarmlib import IMAGE
+from swarmlib import IMAGE, Refused
 from waiting import assert_stays, check_latency, wait_for
 
 pytestmark = pytest.mark.timers("shipped-idle=6s,disk-check=200ms,image-backup=100ms")
@@ -151,18 +154,38 @@ def test_files_stay_while_a_version_needs_them_and_go_afterwards(swarm):
 
 
 @pytest.mark.slow
-def test_files_outlive_the_manager_that_received_them(swarm):
+def test_files_outlive_a_manager_that_fails_right_after_their_deployment(swarm):
+    """A copy takes a second on the slow link."""
     receiver = next(m for m in MANAGERS[1:] if m != swarm.leader())
-    deploy(swarm, "safe", {"site/index": "one"}, {
-        **SITE, "deploy": {"replicas": 0, "placement": {"constraints": ["node.role==worker"]}}}, via=receiver)
-    wait_stored(swarm, MANAGERS, "safe", 1)
-    assert stored(swarm, "w1", "safe") == 0
-    swarm.tool("kill", receiver)
+    with slow_link(swarm, receiver):
+        deploy(swarm, "safe", {"site/index": "one", "site/large": os.urandom(500_000).hex()}, {
+            **SITE, "deploy": {"replicas": 0, "placement": {"constraints": ["node.role==worker"]}}}, via=receiver)
+        swarm.kill_now(receiver)
     try:
+        assert stored(swarm, "w1", "safe") == 0 and any(stored(swarm, m, "safe") for m in MANAGERS if m != receiver)
         swarm.scale("m1", "safe_web", 1)
         wait_served(swarm, "safe", "one")
+        deploy(swarm, "safe", {"site/index": "two"}, SITE)  # Two of three managers suffice.
+        wait_served(swarm, "safe", "two")
     finally:
+        swarm.wait_ended(receiver)
         swarm.tool("start", receiver)
+
+
+@pytest.mark.slow
+def test_a_deployment_is_refused_until_a_majority_has_its_files(make_cluster, monkeypatch):
+    monkeypatch.setenv("SHOAL_TEST_TIMERS", "shipped-copies=1s")  # LIMIT_SHIPPED_COPIES_S
+    swarm, files = make_cluster(2, 0), Shipped("late", {"index": "one"})
+    all_vote(swarm)
+    body = {"Files": {"compose.yaml": json.dumps({"services": {"web": {"image": IMAGE, "volumes": [
+        {"type": "image", "source": files.source, "target": "/site"}]}}})}}
+    with pytest.raises(Refused, match="0 of 2 managers have received them, and a majority must"):
+        swarm.ask("m1", "PUT", "/stacks/late?resolve-image=never", body)
+    assert not swarm.get("m1", "/stacks")
+    files.load(swarm, "m1")
+    wait_for("the deployment", lambda: swarm.ask("m1", "PUT", "/stacks/late?resolve-image=never", body), LONG_S,
+             passing=(Refused,))
+    assert stored(swarm, "m2", "late") == 1
 
 
 @pytest.mark.slow

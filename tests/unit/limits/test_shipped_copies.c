@@ -12,6 +12,7 @@
 #include "manager/problems/shipped_problems.h"
 #include "manager/rules/image_backups.h"
 #include "manager/rules/node_level.h"
+#include "manager/session/sharing.h"
 #include "model/service/task_features.h"
 #include "node/shipped_copies.h"
 
@@ -52,6 +53,11 @@ STUB(manager_store, struct store *, (struct manager * m), store);
 STUB(manager_world, const struct world *, (struct manager * m), &world);
 STUB(engine_disk_is_full, bool, (const struct engine *engine), true);
 WRAP(engine_image_ids);
+WRAP(sharing_originals_open);
+
+void wrap_sharing_originals_open(struct manager *m, struct originals_query *q)
+{
+}
 
 void wrap_engine_image_ids(struct engine *engine, const struct strmap *names,
 			   engine_images_named done, void *arg)

@@ -1,0 +1,6 @@
+/*
+ * The part of a manager's interface that queries the managers for their images and shipped files.
+ */
+#pragma once
+
+#include "manager/session/sharing.h"
