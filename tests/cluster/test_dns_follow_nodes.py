@@ -22,6 +22,7 @@ from waiting import assert_stays, wait_for
 pytestmark = [pytest.mark.slow, pytest.mark.timers("dns-records=300ms")]
 NAME, TTL_S = "www.example.com", 5
 RETURN_S = 15 * 0.3  # LIMIT_DNS_RETURN_S
+ELECTION_S = 5  # LIMIT_DNS_ELECTION_S
 
 
 class Site:
@@ -170,7 +171,20 @@ def test_a_shutdown_of_the_leader_fails_no_request_and_none_hangs_without_a_prov
 
         swarm.switch_off(second)
         swarm.shut_down(third)
-        assert "no manager can remove this node's DNS records" in swarm.log(third)
+        assert "no manager can remove this node's DNS records" in swarm.log(third)  # LIMIT_DNS_NO_MANAGER_S
+
+
+def test_a_new_leader_changes_no_record_at_first(make_cluster, tmp_path):
+    swarm = make_cluster(1, 0)
+    with Dns(swarm) as dns:
+        site = Site(swarm, dns, tmp_path)
+        swarm.tool("kill", "m1")
+        swarm.environment("m1", SHOAL_TEST_TIMERS="dns-records=1s")  # so that no other delay is as long
+        dns.replace(NAME, "A")
+        began = time.monotonic()
+        swarm.tool("start", "m1")
+        site.wait("m1")
+        assert time.monotonic() - began >= ELECTION_S
 
 
 def test_a_death_among_500_names_stays_within_the_rate_limit_of_cloudflare(make_cluster, tmp_path):

@@ -156,6 +156,7 @@ def test_node_commands_complete_the_plain_names_of_nodes(daemon, monkeypatch):
 
 @pytest.mark.slow
 def test_completion_gives_up_on_a_daemon_that_hangs(daemon, tmp_path):
+    """It waits for LIMIT_COMPLETION_MS."""
     with socket.socket(socket.AF_UNIX) as silent:
         silent.bind(str(tmp_path / "silent"))
         silent.listen()

@@ -300,6 +300,22 @@ static void retries_slow_down_but_a_change_does_not_wait_for_them(void **state)
 	assert_int_equal(due_wait(&s, false), LIMIT_DNS_CHECK_S);
 }
 
+static void a_zone_is_read_sooner_after_a_change_or_a_conflict(void **state)
+{
+	struct dns_name name = {.state = DNS_NAME_CHANGED};
+	const struct dns_sync_result result = {.names = {&name, 1}};
+	struct dns_schedule s = {0};
+
+	dns_schedule_done(&s, 0, &result, now_ms);
+	assert_int_equal(due_wait(&s, false), LIMIT_DNS_RECHECK_S);
+	name.state = DNS_NAME_FOREIGN;
+	dns_schedule_done(&s, 0, &result, now_ms);
+	assert_int_equal(due_wait(&s, false), LIMIT_DNS_RECHECK_S);
+	name.state = DNS_NAME_CURRENT;
+	dns_schedule_done(&s, 0, &result, now_ms);
+	assert_int_equal(due_wait(&s, false), LIMIT_DNS_CHECK_S);
+}
+
 static void even_a_change_waits_for_the_end_of_a_rate_limit(void **state)
 {
 	struct dns_schedule s = {0};
@@ -367,6 +383,7 @@ int main(void)
 		DNS_TEST(an_outdated_or_partial_synchronization_removes_no_node),
 		DNS_TEST(a_node_is_listed_while_a_resolver_may_have_it),
 		DNS_TEST(retries_slow_down_but_a_change_does_not_wait_for_them),
+		DNS_TEST(a_zone_is_read_sooner_after_a_change_or_a_conflict),
 		DNS_TEST(even_a_change_waits_for_the_end_of_a_rate_limit),
 		DNS_TEST(zones_that_keep_changing_stay_within_cloudflares_rate_limit),
 		DNS_TEST(the_status_has_only_the_first_names_that_need_the_operator),

@@ -16,8 +16,9 @@
 static struct rig *rig;
 static struct host *host;
 static unsigned finished, queries;
-static bool held;    /* predictions do not get beyond their preparation */
-static bool reached; /* the latest query had a manager */
+static uint64_t queried_ms, finished_ms; /* in simulated time */
+static bool held;                        /* predictions do not get beyond their preparation */
+static bool reached;                     /* the latest query had a manager */
 
 WRAP(prediction_prepare);
 bool wrap_prediction_prepare(struct prediction *p)
@@ -32,6 +33,7 @@ WRAP(sharing_originals_query);
 void wrap_sharing_originals_query(struct originals_query *q, const struct strs *images)
 {
 	queries++;
+	queried_ms = uv_now(&rig->loop);
 	reached = q->sharing != NULL;
 	real_sharing_originals_query(q, images);
 }
@@ -39,6 +41,7 @@ void wrap_sharing_originals_query(struct originals_query *q, const struct strs *
 static void on_finished(void *arg)
 {
 	finished++;
+	finished_ms = uv_now(&rig->loop);
 }
 
 static struct impact *prediction_start(void)
@@ -107,6 +110,17 @@ static void test_a_prediction_that_is_freed_during_its_query_never_finishes(void
 	impact_free(im);
 }
 
+/* The rig's agents never respond. */
+static void test_a_prediction_waits_for_the_managers_images_until_the_limit(void **state)
+{
+	struct impact *im = prediction_start();
+
+	RIG_UNTIL(rig, finished);
+	assert_in_range(finished_ms - queried_ms, LIMIT_IMPACT_IMAGES_MS,
+			2 * LIMIT_IMPACT_IMAGES_MS - 1);
+	impact_free(im);
+}
+
 /* A manager closes on a demotion, and when its node leaves the swarm. */
 static void test_predictions_outlive_their_manager(void **state)
 {
@@ -134,6 +148,9 @@ int main(void)
 			teardown),
 		cmocka_unit_test_setup_teardown(
 			test_a_prediction_that_is_freed_during_its_query_never_finishes, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_a_prediction_waits_for_the_managers_images_until_the_limit, setup,
 			teardown),
 		cmocka_unit_test_setup_teardown(test_predictions_outlive_their_manager, setup,
 						teardown),
