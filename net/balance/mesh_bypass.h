@@ -1,8 +1,8 @@
 /*
  * Forwards the routing mesh's IPv4 packets past its bridge.
  *
- * The bridge only connects the host's interface with the tunnel, but costs a tenth of a packet's
- * path. Two BPF programs on its ports forward the common packets directly, and leave all others to
+ * The bridge only connects the host's interface with the tunnel, but costs 5% of a packet's
+ * time. Two BPF programs on its ports forward the common packets directly, and leave all others to
  * the bridge and its rules (mesh.c). They keep no state and run in the overlay's namespace, so the
  * host's firewall sees every packet. The mesh also works without them. Internal to net.
  */
