@@ -7,23 +7,19 @@
 
 #include "runtime/container/spec/jtable.h"
 
-struct jt_list {
-	void *v;
-	size_t n;
-};
-
 void jt_write_text(struct buf *b, const char *s)
 {
 	buf_addc(b, '"');
-	for (; *s; s++) {
-		unsigned char c = (unsigned char)*s;
+	while (*s) {
+		size_t n = 0;
 
-		if (c == '"' || c == '\\')
-			buf_addf(b, "\\%c", c);
-		else if (c < 0x20)
-			buf_addf(b, "\\u%04x", c);
+		while ((unsigned char)s[n] >= 0x20 && s[n] != '"' && s[n] != '\\')
+			n++;
+		if (n)
+			buf_add(b, s, n);
 		else
-			buf_addc(b, (char)c);
+			buf_addf(b, *s == '"' || *s == '\\' ? "\\%c" : "\\u%04x", *s);
+		s += n ? n : 1;
 	}
 	buf_addc(b, '"');
 }
