@@ -11,7 +11,8 @@
 #include "base/log.h"
 
 struct cleanup {
-	struct job job;
+	struct job job, trim; /* they run at once, because `trim` waits for an RCU grace period */
+	unsigned pending;     /* how many of them have not ended */
 	struct deferred deferred;
 	struct container_live *live;
 	char *dir;
@@ -41,8 +42,16 @@ static void cleanup_run(struct job *j)
 {
 	struct cleanup *c = container_of(j, struct cleanup, job);
 
-	overlay_holds_trim(c->live->engine->containers->overlays, c->live->c->id);
 	j->status = run_dir_remove(c->dir, &j->err);
+}
+
+static void cleanup_part_done(struct cleanup *c)
+{
+	if (--c->pending > 0)
+		return;
+	c->live->dirty = false;
+	overlay_holds_retire(c->live->engine->containers->overlays, c->live->c->id);
+	cleanup_end(c);
 }
 
 static void cleanup_done(struct job *j)
@@ -52,9 +61,19 @@ static void cleanup_done(struct job *j)
 	if (j->status < 0)
 		log_warn("cannot remove the runtime directory of container %s: %s", c->live->c->id,
 			 err_text(&j->err));
-	c->live->dirty = false;
-	overlay_holds_retire(c->live->engine->containers->overlays, c->live->c->id);
-	cleanup_end(c);
+	cleanup_part_done(c);
+}
+
+static void cleanup_trim_run(struct job *j)
+{
+	const struct cleanup *c = container_of(j, struct cleanup, trim);
+
+	overlay_holds_trim(c->live->engine->containers->overlays, c->live->c->id);
+}
+
+static void cleanup_trim_done(struct job *j)
+{
+	cleanup_part_done(container_of(j, struct cleanup, trim));
 }
 
 /* The directory goes last, because it tells the next daemon that volumes may be mounted. */
@@ -62,6 +81,8 @@ static void cleanup_released(void *arg, bool released)
 {
 	struct cleanup *c = arg;
 
+	c->pending = 2;
+	job_start(c->live->engine->config.loop, &c->trim);
 	job_start(c->live->engine->config.loop, &c->job);
 }
 
@@ -91,6 +112,7 @@ void container_cleanup(struct container_live *l, void (*done)(void *arg), void *
 	c->dir = container_run_dir(l->engine, l->c->id);
 	c->job.run = cleanup_run;
 	c->job.done = cleanup_done;
+	c->trim = (struct job){.run = cleanup_trim_run, .done = cleanup_trim_done};
 	network_container_release(l->engine, l->c, cleanup_disconnected, c);
 }
 
