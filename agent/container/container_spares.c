@@ -3,6 +3,8 @@
  */
 #include "agent/container/container_spares.h"
 
+#include <fcntl.h>
+
 #include "agent/engine/engine_impl.h"
 #include "base/log.h"
 #include "base/timers.h"
@@ -25,8 +27,14 @@ struct spares {
 	struct spare shim, netns;
 	uv_timer_t expiry;
 	bool timer_open;
-	bool wanted; /* `expiry` is running */
+	bool wanted;                /* `expiry` is running */
+	uint64_t expected_until_ms; /* until then, spares_expect() means a second start */
 };
+
+static uint64_t spares_expiry_ms(void)
+{
+	return (uint64_t)timer_ms(TIMER_SPARES, EXPIRY_MS);
+}
 
 static int spare_shim_create(const struct engine *engine, struct err *e)
 {
@@ -50,7 +58,9 @@ struct spares *spares_new(struct engine *engine)
 
 int spares_take_shim(struct spares *s)
 {
-	return TAKE_FD(s->shim.fd);
+	if (s->shim.fd >= 0 && shim_spare_has_exited(s->shim.fd))
+		fd_close_at(&s->shim.fd);
+	return s->shim.fd < 0 ? -1 : fcntl(s->shim.fd, F_DUPFD_CLOEXEC, 0);
 }
 
 int spares_take_netns(struct spares *s)
@@ -100,6 +110,26 @@ static void spares_expire(uv_timer_t *timer)
 	fd_close_at(&s->netns.fd);
 }
 
+static void spares_extend(struct spares *s)
+{
+	if (!s->timer_open)
+		(void)uv_timer_init(s->engine->config.loop, &s->expiry);
+	s->expiry.data = s;
+	s->timer_open = s->wanted = true;
+	(void)uv_timer_start(&s->expiry, spares_expire, spares_expiry_ms(), 0);
+}
+
+void spares_expect(struct spares *s)
+{
+	uint64_t now = uv_now(s->engine->config.loop);
+
+	if (!s->engine->closing && now < s->expected_until_ms) {
+		spare_refill(&s->shim);
+		spares_extend(s);
+	}
+	s->expected_until_ms = now + spares_expiry_ms();
+}
+
 void spares_refill(struct spares *s)
 {
 	if (s->engine->closing)
@@ -108,12 +138,7 @@ void spares_refill(struct spares *s)
 		spare_refill(&s->shim);
 		spare_refill(&s->netns);
 	}
-	if (!s->timer_open)
-		(void)uv_timer_init(s->engine->config.loop, &s->expiry);
-	s->expiry.data = s;
-	s->timer_open = s->wanted = true;
-	(void)uv_timer_start(&s->expiry, spares_expire, (uint64_t)timer_ms(TIMER_SPARES, EXPIRY_MS),
-			     0);
+	spares_extend(s);
 }
 
 static void spares_timer_closed(uv_handle_t *timer)

@@ -641,6 +641,7 @@ static void start_run(struct op *op)
 		l->restart_delay_ms = l->c->restart_count = 0;
 	l->c->stopped_by_user = l->c->interrupted = false;
 	container_phase_apply(l->c, PHASE_ON_START);
+	spares_expect(l->engine->containers->spares);
 	start_advance(s, 0, NULL);
 }
 

@@ -17,6 +17,7 @@
 #define LIMIT_SHIM_SPOOL (1u << 30)    /* bytes spooled to disk for a client that is not reading */
 #define LIMIT_SHIM_STDIN (64u << 10)   /* bytes of stdin buffered for the container */
 #define LIMIT_ORPHAN_STATUS_MS 5000    /* wait for the exit status from an unreachable shim */
+#define LIMIT_SPARE_FORKS 32           /* shims that one execution of the spare forks */
 #define LIMIT_OVERLAYS_RETIRED 512     /* overlays of exited containers that await their unmount */
 #define LIMIT_LOG_PIECE (16u << 10)    /* bytes of a log line before it is split, as in Docker */
 #define LIMIT_LOG_ATTRIBUTES 16384     /* bytes that log options add to each line */

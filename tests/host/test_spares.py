@@ -1,10 +1,13 @@
 """
-A container that gets a spare shim and network namespace (agent/container/container_spares.h) is like any other, and
-unused spares leave nothing behind. The timer keeps the spares from expiring.
+A container that uses the spares (agent/container/container_spares.h) is like any other, and unused spares leave nothing
+behind. The timer keeps the spares from expiring.
 """
 
 import contextlib
+import ctypes
 import os
+import re
+import select
 import signal
 import subprocess
 from pathlib import Path
@@ -22,6 +25,11 @@ DESCRIBE = ("cat /sys/class/net/*/flags /sys/class/net/*/mtu; ip route | grep de
             "grep -E '^(Sig[BI]|Cap|Seccomp)' /proc/self/status; ulimit -n; cd /proc/sys/net; "
             "grep . ipv4/ping_group_range ipv4/ip_unprivileged_port_start ipv4/conf/*/arp_ignore "
             "ipv6/conf/*/disable_ipv6; true")
+FORKS = 32  # LIMIT_SPARE_FORKS
+IN_DELETE_SELF = 0x400
+# Older kernels take an overlay's layers only in mount(2), which needs a copy of the host's mounts.
+BY_LAYERS = pytest.mark.skipif([int(n) for n in re.findall(r"\d+", os.uname().release)[:2]] < [6, 7],
+                               reason="needs Linux 6.7")
 
 
 def netns_of(pid):
@@ -45,6 +53,41 @@ def open_namespaces(daemon):
     return {link for link in found if link.startswith("net:")} - {netns_of(daemon.host.pid)}
 
 
+def parent_of(pid):
+    return int(re.search(r"^PPid:\t(\d+)", Path(f"/proc/{pid}/status").read_text(), re.M)[1])
+
+
+def mounts_of(pid):
+    """Returns the lines of mountinfo, with the parent's mount point and without the numbers that vary."""
+    rows = [line.split() for line in Path(f"/proc/{pid}/mountinfo").read_text().splitlines()]
+    points = {row[0]: row[4] for row in rows}
+    return sorted(" ".join([points.get(row[1], "-"), *row[3:]]) for row in rows)
+
+
+def isolation_of(pid):
+    """Describes a container from the outside."""
+    process = Path(f"/proc/{pid}")
+    # setns() leads to the root of the namespace, which is where an escape from a chroot would lead.
+    root = subprocess.check_output(["nsenter", f"--target={pid}", "--mount", "ls", "/"], text=True)
+    return {"mounts": mounts_of(pid), "root": root,
+            "namespaces of the host": sorted(link.name for link in (process / "ns").iterdir()
+                                             if os.readlink(link) == os.readlink(f"/proc/self/ns/{link.name}")),
+            "status": re.findall(r"^(?:Cap|Seccomp|NoNewPrivs|Sig[BI]|Uid|Gid|Groups|Umask).*",
+                                 (process / "status").read_text(), re.M),
+            "descriptors": sorted(os.listdir(process / "fd")),
+            **{name: (process / name).read_text() for name in ("cgroup", "limits", "oom_score_adj", "uid_map")}}
+
+
+@contextlib.contextmanager
+def tmpfs(path):
+    path.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", path], check=True)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
 def prepare(daemon):
     """Returns the PID of the spare shim and the name of the spare namespace. No container may be running."""
     for _ in range(0 if spare_shims(daemon) else 2):
@@ -55,17 +98,18 @@ def prepare(daemon):
 
 
 def test_a_container_takes_the_spares(daemon, name):
-    shim, netns = prepare(daemon)
+    spare, netns = prepare(daemon)
     container = daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "600")
     pid = state(daemon, name)["Pid"]
+    shim = parent_of(pid)
     assert netns_of(pid) == netns
-    assert f"PPid:\t{shim}\n" in Path(f"/proc/{pid}/status").read_text()
+    assert parent_of(shim) == spare
+    assert os.getsid(shim) == shim
     assert Path(f"/proc/{shim}/comm").read_text() == "shoal-shim\n"
     assert container in Path(f"/proc/{shim}/cmdline").read_text()
 
-    wait_for("the next spare", lambda: spare_shims(daemon))
     kill(daemon)
-    wait_for("the unused spare has exited", lambda: not spare_shims(daemon))
+    wait_for("the spare has exited", lambda: not spare_shims(daemon))
     daemon.start()
     daemon.docker("exec", name, "sh", "-c", "ping -c1 $(ip route | awk '/default/ {print $3}')")
 
@@ -85,12 +129,100 @@ def test_spares_do_not_change_the_container(daemon, options):
     assert describe() == without
 
 
+@pytest.mark.parametrize("options", ["", *(pytest.param(options, marks=pytest.mark.slow) for options in [
+    "--privileged", "--read-only --user nobody --tmpfs /tmp --security-opt no-new-privileges", "--tty --init",
+    "--pid host --ipc host --network host", "--cgroupns host", "--tty --tmpfs /dev", "--cpuset-cpus 0 --memory 64m",
+    "-v {0}/file:/file:ro", "-v {0}/file:/file:rshared", "-v {0}:/shared:rslave"]),
+    pytest.param(AUTO, marks=[SUPPORTED, pytest.mark.slow])])
+def test_spares_do_not_change_the_isolation(daemon, name, tmp_path, options):
+    def describe():
+        daemon.docker("start", name)
+        pid = state(daemon, name)["Pid"]
+        found = isolation_of(pid), parent_of(parent_of(pid))
+        daemon.docker("kill", name)
+        return found
+
+    with tmpfs(tmp_path / "source") as source:
+        subprocess.run(["mount", "--make-shared", source], check=True)
+        (source / "file").touch()
+        daemon.docker("create", "--name", name, *options.format(source).split(), IMAGE, "sleep", "600")
+        daemon.stop()
+        daemon.start()
+        without, _ = describe()
+        assert not spare_shims(daemon)
+        spare, _ = prepare(daemon)
+        assert describe() == (without, spare)
+
+
+@pytest.mark.slow
+@BY_LAYERS
+@pytest.mark.parametrize("options, call", [("", "chroot"), ("-v /usr:/host:ro", "pivot_root")])
+def test_a_container_without_directories_of_the_host_gets_no_copy_of_its_mounts(daemon, tmp_path, options, call):
+    command = ["strace", "-f", "-o", tmp_path / "trace", "-e", "trace=chroot,pivot_root", "-e", "signal=none",
+               "-p", str(prepare(daemon)[0])]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
+        try:
+            assert "attached" in strace.stderr.readline()
+            daemon.docker("run", "--rm", *options.split(), IMAGE, "true")
+        finally:
+            strace.kill()
+    assert re.findall(r"^\d+ +(\w+)\(", (tmp_path / "trace").read_text(), re.M) == [call]
+
+
+@pytest.mark.slow
+def test_the_spare_keeps_no_file_system_in_use(daemon, tmp_path):
+    libc = ctypes.CDLL(None)
+    with open(libc.inotify_init1(os.O_CLOEXEC), "rb", buffering=0) as events:
+        with tmpfs(tmp_path / "early") as early:
+            daemon.stop()
+            daemon.start()
+            spare = prepare(daemon)[0]
+            assert libc.inotify_add_watch(events.fileno(), bytes(early), IN_DELETE_SELF) >= 0
+        # The kernel sends IN_UNMOUNT when the last copy of the mount is gone.
+        wait_for("the file system is released", lambda: select.select([events], [], [], 0)[0])
+    assert spare_shims(daemon) == [spare]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("propagation", ["private", "unbindable"])
+def test_a_container_sees_a_mount_that_is_newer_than_the_spare(daemon, tmp_path, propagation):
+    def read():
+        result = daemon.run("run", "--rm", "-v", f"{late}/file:/file", IMAGE, "cat", "/file")
+        return result.returncode, result.stdout
+
+    prepare(daemon)
+    with tmpfs(tmp_path / "late") as late:
+        subprocess.run(["mount", f"--make-{propagation}", late], check=True)
+        (late / "file").write_text("late")
+        with_spare = read()
+        daemon.stop()
+        daemon.start()
+        assert with_spare == read()
+        assert with_spare == (0, "late") or propagation == "unbindable"
+
+
+@pytest.mark.slow
+def test_the_spare_replaces_itself_at_its_limit_of_forks(daemon):
+    api, stacks = daemon.client().api, []
+    daemon.stop()
+    daemon.start()
+    prepare(daemon)
+    for _ in range(2 * FORKS):
+        container = api.create_container(IMAGE, ["sleep", "600"], host_config={"NetworkMode": "none"})
+        api.start(container)
+        shim = parent_of(api.inspect_container(container)["State"]["Pid"])
+        stacks.append(re.search(r"-(\w+) .*\[stack\]", Path(f"/proc/{shim}/maps").read_text())[1])
+        api.remove_container(container, force=True)
+    assert max(map(stacks.count, stacks)) == FORKS, "the shims of one spare share their address space layout"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_a_start_succeeds_after_the_spare_has_died(daemon, number):
     os.kill(prepare(daemon)[0], number)
     wait_for("the spare has exited", lambda: not spare_shims(daemon))
     assert daemon.docker("run", "--rm", IMAGE, "echo", "started") == "started"
+    wait_for("the next spare", lambda: spare_shims(daemon))
 
 
 @pytest.mark.slow

@@ -241,8 +241,12 @@ static int set_stdio(struct init *i, struct err *e)
 
 static int make_rootfs(struct init *i, struct err *e)
 {
-	int rc = rootfs_open(&i->root, e);
+	int rc = 0;
 
+	if (i->a->enters_empty)
+		rc = rootfs_empty_enter(&i->root, i->a->launch->empty_mounts, e);
+	if (rc == 0)
+		rc = rootfs_open(&i->root, e);
 	if (rc == 0)
 		rc = make_cgroupns(i, e);
 	if (rc == 0)
@@ -460,10 +464,26 @@ _Noreturn static void fail_as_program(const struct err *e)
 	_exit(1);
 }
 
-/* Reports SYNC_READY, waits for SYNC_START and executes the program. */
+static int init_restrict(struct init *i, int *ret_listener, struct err *e)
+{
+	const struct launch *l = i->a->launch;
+
+	if (syscall(SYS_close_range, 3 + l->preserve_fds, ~0U, CLOSE_RANGE_CLOEXEC) < 0)
+		return err_sys(e, "cannot close descriptors");
+	return process_restrict(&i->process, ret_listener, e);
+}
+
+/*
+ * Reports SYNC_READY, waits for SYNC_START and executes the program. Two slow steps overlap that
+ * wait: releasing the private procfs, which takes an RCU grace period, and loading the default
+ * seccomp filter. Another filter might deny the system calls of the wait. A process that shares its
+ * PID namespace keeps its capabilities meanwhile, which also keep the others from tracing it.
+ */
 _Noreturn static void init_finish(struct init *i)
 {
 	const struct launch *l = i->a->launch;
+	bool restricts_early = l->seccomp_filter && l->start_socket <= 0 && !i->a->exec &&
+			       (i->a->unshared & CLONE_NEWPID);
 	struct err e = ERR_INIT;
 	int exit_code = 0, listener = -1;
 	int rc = report_ready(i, &e);
@@ -472,13 +492,16 @@ _Noreturn static void init_finish(struct init *i)
 		init_fail(i, &e, 0);
 	if (l->start_socket > 0)
 		outlive_parent(i);
+	fd_close_at(&i->root.proc);
+	/* A change of the user may have made the process dumpable. */
+	restricts_early = restricts_early && prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0;
+	if (restricts_early)
+		rc = init_restrict(i, &listener, &e);
 	await_start(i);
 	if (l->detached)
 		(void)prctl(PR_SET_PDEATHSIG, 0, 0, 0, 0);
-	if (syscall(SYS_close_range, 3 + l->preserve_fds, ~0U, CLOSE_RANGE_CLOEXEC) < 0)
-		rc = err_sys(&e, "cannot close descriptors");
-	if (rc == 0)
-		rc = process_restrict(&i->process, &listener, &e);
+	if (!restricts_early)
+		rc = init_restrict(i, &listener, &e);
 	if (rc == 0)
 		rc = init_pass_listener(i, listener, &e);
 	if (rc == 0 && !i->a->exec)

@@ -63,6 +63,7 @@ struct init_args {
 	const struct rootfs *root; /* prepared by rootfs_sources(), or NULL */
 	int sync;
 	unsigned int unshared; /* CLONE_NEW* flags of the clone; for exec, the namespaces to join */
+	bool enters_empty;     /* it is still in its parent's mount namespace; see rootfs.h */
 	bool new_cgroupns;
 	bool own_userns; /* created or joined */
 	bool new_timens;

@@ -175,7 +175,7 @@ _Noreturn static void launch_run_bridge(const struct creation *m, struct init_ar
 	if (m->ns.joins_pid && !m->ns.user)
 		(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 	if (rc == 0) {
-		pid = bridge_clone(m->ns.flags, &pidfd);
+		pid = bridge_clone(a->unshared, &pidfd);
 		if (pid == 0)
 			init_run(a);
 		if (pid < 0)
@@ -233,6 +233,15 @@ static int clone_at_root(const struct launch *l, unsigned int flags, int into, i
 	return pid;
 }
 
+/* Returns whether the init creates its mount namespace itself, with rootfs_empty_enter(). */
+static bool init_enters_empty(const struct creation *m, bool own_userns)
+{
+	const struct launch *l = m->l;
+
+	return l->empty_mounts > 0 && (m->ns.flags & CLONE_NEWNS) && !own_userns && !m->has_root &&
+	       !l->no_pivot && !init_stops_mounted(l->spec);
+}
+
 static int start_init(const struct creation *m, struct launched_container *c, struct err *e)
 {
 	const struct namespaces *ns = &m->ns;
@@ -253,11 +262,14 @@ static int start_init(const struct creation *m, struct launched_container *c, st
 	};
 	int pair[2], rc;
 
+	a.enters_empty = init_enters_empty(m, a.own_userns);
+	if (a.enters_empty)
+		a.unshared &= ~(unsigned int)CLONE_NEWNS;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "cannot create a socket pair");
 	c->sync = pair[0];
 	a.sync = pair[1];
-	c->pid = clone_at_root(m->l, bridge ? 0 : ns->flags, into, &c->pidfd, e);
+	c->pid = clone_at_root(m->l, bridge ? 0 : a.unshared, into, &c->pidfd, e);
 	if (c->pid == 0) {
 		close(pair[0]);
 		if (bridge)

@@ -40,6 +40,7 @@ struct launch {
 	 * the caller's death even while the init is stuck in a mount.
 	 */
 	int private_fd;
+	int empty_mounts;          /* from rootfs_empty_create(), or 0; it only saves time */
 	unsigned int preserve_fds; /* descriptors from 3 on that the program inherits */
 	bool detached; /* the process outlives its parent after launch_detach() or launch_start() */
 	/*

@@ -84,6 +84,11 @@ int self_protect(char **argv, struct err *e)
 	return err_sys(e, "cannot execute the runtime's own binary");
 }
 
+void self_execute(char **argv, char **env)
+{
+	execve("/proc/self/exe", argv, env);
+}
+
 /* Skips the strings of `v` that lie contiguously from `end` on, and returns the new end. */
 static char *self_follow(char **v, char *end)
 {

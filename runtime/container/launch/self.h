@@ -18,6 +18,8 @@
  * and this function does not return.
  */
 int self_protect(char **argv, struct err *e);
+/* Executes the protected binary again. Returns only if that fails. */
+void self_execute(char **argv, char **env);
 
 /*
  * Until execve(), a new container process has its parent's command line and environment. /proc

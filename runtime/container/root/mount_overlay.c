@@ -183,6 +183,13 @@ int mount_overlay(const struct mount_layers *o, struct err *e)
 	return fs >= 0 ? overlay_by_layers(fs, o, e) : overlay_by_text(o, e);
 }
 
+int mount_overlay_try(const struct mount_layers *o)
+{
+	auto_close int fs = open_by_layers(o);
+
+	return fs < 0 ? -ENOSYS : overlay_by_layers(fs, o, NULL);
+}
+
 /* ---- Mounting from the daemon's thread pool ---- */
 
 struct isolated {

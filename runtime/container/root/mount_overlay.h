@@ -26,6 +26,8 @@ struct mount_layers {
  * paths.
  */
 int mount_overlay(const struct mount_layers *o, struct err *e);
+/* Like mount_overlay(), but returns -ENOSYS instead of using the fallback. */
+int mount_overlay_try(const struct mount_layers *o);
 /*
  * Mounts the overlay in a new thread with its own mount namespace and working directory, calls
  * `use` there, and waits for it. `dir` is a directory outside all layers. Returns the result of

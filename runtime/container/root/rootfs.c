@@ -510,7 +510,8 @@ static int pivot(struct rootfs *r, struct err *e)
 {
 	if (fchdir(r->root) < 0)
 		return err_sys(e, "cannot enter the root");
-	if (mount_space_of(r->spec) == SPACE_HOSTS)
+	/* In a copy of the empty namespace, the root is already where pivot_root() would put it. */
+	if (mount_space_of(r->spec) == SPACE_HOSTS || r->from_empty)
 		return chroot(".") < 0 ? err_sys(e, "cannot change the root") : 0;
 	if (r->no_pivot)
 		return move_root(e);

@@ -21,6 +21,7 @@ struct rootfs {
 	bool own_cgroupns;
 	bool own_userns; /* mknod is not allowed, so the host's devices are bind-mounted */
 	bool no_pivot;
+	bool from_empty; /* the namespace is a copy of the empty one, without the host's mounts */
 	const struct mount_layers *layers; /* NULL or empty: use spec->root.path */
 	int root;                          /* the root mount */
 	int proc;                          /* a private procfs for the container's PID namespace */
@@ -31,6 +32,7 @@ struct rootfs {
 	bool *late_ro;     /* per entry: becomes read-only in rootfs_enter() */
 	int *mounted;      /* per entry: the mount of a new file system, or -1 */
 	int *devices; /* with own_userns: mounts of the host's devices, default devices first */
+	int *groups;  /* with from_empty, per v1 hierarchy: a mount of the cgroup, or -1 */
 };
 
 #define ROOTFS_INIT ((struct rootfs){.root = -1, .proc = -1, .dev = -1, .null = -1})
@@ -46,6 +48,14 @@ int rootfs_sources(struct rootfs *r, struct err *e);
  */
 bool rootfs_needs_parent(const struct spec *s);
 void rootfs_done(struct rootfs *r);
+/* Returns a mount namespace without the host's mounts, or -1. The caller must be single-threaded.
+ */
+int rootfs_empty_create(void);
+/*
+ * Moves an init from the host's mount namespace into a new one, before rootfs_open(). That is a
+ * copy of `empty` if the container's mounts and the kernel allow it, and otherwise of the host's.
+ */
+int rootfs_empty_enter(struct rootfs *r, int empty, struct err *e);
 /*
  * Makes the mount namespace private and attaches the root over the working directory, which
  * launch.c has chosen.

@@ -23,16 +23,23 @@
 
 #define PROC_CGROUP_MAX (16 << 10)
 
+/* Sets the attributes of a cgroup's bind mount, which may be -errno. Returns it, or closes it. */
+static int group_restrict(int mount_fd, uint64_t attrs)
+{
+	auto_close int fd = mount_fd;
+	int rc = fd < 0 ? fd : mount_set(fd, attrs, 0, MS_PRIVATE, false);
+
+	return rc < 0 ? rc : TAKE_FD(fd);
+}
+
 /* Creates a detached bind mount of the container's cgroup. Returns a descriptor or -errno. */
 static int clone_group(const struct cgroup *c, const char *controller, uint64_t attrs)
 {
 	/* Reopen it by path, because the parent's descriptor belongs to another mount namespace. */
 	auto_free char *path = xasprintf("%s%s%s%s", CGROUP_ROOT, controller ? "/" : "",
 					 str_or_empty(controller), c->path);
-	auto_close int fd = mount_clone_path(path, false, NULL);
-	int rc = fd < 0 ? fd : mount_set(fd, attrs, 0, MS_PRIVATE, false);
 
-	return rc < 0 ? rc : TAKE_FD(fd);
+	return group_restrict(mount_clone_path(path, false, NULL), attrs);
 }
 
 /*
@@ -56,8 +63,10 @@ static int clone_joined(const struct rootfs *r, const char *controller, uint64_t
 	for (int h = 0; r->cgroup && h < CGROUP_HIERARCHIES; h++) {
 		const char *name = cgroup_controller_name(h);
 
-		if (name && strcmp(name, controller) == 0 && r->cgroup->dir[h] >= 0)
-			return clone_group(r->cgroup, name, attrs);
+		if (!name || strcmp(name, controller) != 0 || r->cgroup->dir[h] < 0)
+			continue;
+		return r->groups ? group_restrict(TAKE_FD(r->groups[h]), attrs)
+				 : clone_group(r->cgroup, name, attrs);
 	}
 	return -1;
 }
@@ -171,7 +180,8 @@ static int mount_v2(struct rootfs *r, const struct spec_mount *m, uint64_t attrs
 int rootfs_cgroup_mount(struct rootfs *r, const struct spec_mount *m, uint64_t attrs, int target,
 			struct err *e)
 {
-	int v2 = file_exists(AT_FDCWD, CGROUP_ROOT "/cgroup.controllers");
+	int v2 = r->cgroup ? r->cgroup->v2
+			   : file_exists(AT_FDCWD, CGROUP_ROOT "/cgroup.controllers");
 	struct spec_strs params = {0};
 	auto_close int fd = -1;
 	int rc;

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_foreign.h"
 #include "runtime/container/root/mount_idmap.h"
@@ -200,6 +201,9 @@ void rootfs_done(struct rootfs *r)
 	for (size_t i = 0; r->devices && i < ROOTFS_DEFAULT_DEVICES + r->spec->linux_.devices.n;
 	     i++)
 		fd_close_at(&r->devices[i]);
+	for (int h = 0; r->groups && h < CGROUP_HIERARCHIES; h++)
+		fd_close_at(&r->groups[h]);
+	free(r->groups);
 	free(r->sources);
 	free(r->mounted);
 	free(r->late_ro);

@@ -29,7 +29,6 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-#include "runtime/container/fd_pass.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/relay/relay.h"
 #include "runtime/container/shim/shim_launch.h"
@@ -89,8 +88,6 @@ static int become_daemon(const struct passed *p, struct err *e)
 	TAKE_FD(null);
 	close_others(p);
 	umask(077);
-	if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
-		return err_sys(e, "cannot become a child subreaper");
 	return 0;
 }
 
@@ -233,6 +230,7 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 			   .dns = c->dns.port != SPEC_UNSET,
 			   .dns_port = (uint16_t)MAX_OF(c->dns.port, 0),
 			   .private_fd = MAX_OF(s->channel, 0),
+			   .empty_mounts = MAX_OF(s->empty_mounts, 0),
 			   /* systemd would signal a container that stayed in the unit. */
 			   .cgroup_everywhere = shim_unit_is_entered(),
 			   .stdio = {-1, -1, -1}};
@@ -248,6 +246,7 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 		rc = create_exec(s, &l, ret_exit_code, e);
 	for (int i = 0; i < 3; i++)
 		fd_close_at(&l.stdio[i]);
+	fd_close_at(&s->empty_mounts);
 	if (rc < 0)
 		return rc;
 	s->stdin_once = c->stdin_once;
@@ -328,7 +327,7 @@ static void shim_init(struct shim *s)
 	s->out[1].frame = SHIM_STDERR;
 	s->out[1].stream = SHIM_STREAM_STDERR;
 	s->out[1].log.is_stderr = true;
-	s->log.file.fd = s->log_helper = -1;
+	s->log.file.fd = s->log_helper = s->empty_mounts = -1;
 }
 
 /* Reports a failed creation on the spawner's channel, or on stderr if there is none. */
@@ -370,26 +369,29 @@ static bool args_name_spare(int argc, char **argv)
 }
 
 /*
- * Waits for a spare's assignment, and returns false if none comes. The directory replaces the
- * argument `dir`, so that `ps` shows it.
+ * Runs the spare. Returns true in each shim that it has forked, and false if it must exit. `env` is
+ * the environment with which it was executed.
  */
-static bool spare_await(struct shim *s, char *dir)
+static bool spare_run(struct shim *s, char **argv, char **env)
 {
-	size_t size = strlen(dir) + 1, n_fds = 0;
-	sigset_t term;
-	ssize_t n;
+	struct shim_assignment a;
+	struct err e = ERR_INIT;
+	int rc = shim_spare_serve(s->channel, argv[1], &a, &e);
 
-	(void)prctl(PR_SET_NAME, "shoal-spare", 0, 0, 0);
-	/* If SIGTERM stayed pending, it would stop the container that is assigned later. */
-	sigemptyset(&term);
-	sigaddset(&term, SIGTERM);
-	(void)sigprocmask(SIG_UNBLOCK, &term, NULL);
-	n = fd_pass_recv(s->channel, dir, size, &s->lock, 1, &n_fds, 0);
-	(void)sigprocmask(SIG_BLOCK, &term, NULL);
-	if (n <= 0 || n_fds != 1 || dir[n - 1])
-		return false;
-	memset(dir + n, 0, size - (size_t)n);
-	return true;
+	if (rc == SHIM_SPARE_FORKED) {
+		s->channel = a.channel;
+		s->lock = a.lock;
+		s->empty_mounts = a.empty_mounts;
+		return true;
+	}
+	if (rc < 0) {
+		(void)report_failure(a.channel, 0, &e);
+		(void)signal(SIGCHLD, SIG_DFL);
+	}
+	/* Other assignments may be waiting in the socket. */
+	if (rc != SHIM_SPARE_CLOSED && fcntl(s->channel, F_SETFD, 0) == 0)
+		self_execute(argv, env);
+	return false;
 }
 
 static int read_args(int argc, char **argv, struct passed *p)
@@ -412,6 +414,9 @@ int shim_main(int argc, char **argv)
 {
 	static struct shim s;
 	struct err e = ERR_INIT;
+	/* The daemon passes at most two variables, and become_daemon() removes one. */
+	char *env[] = {environ[0], environ[0] ? environ[1] : NULL, NULL};
+	bool is_spare = args_name_spare(argc, argv);
 	struct passed passed;
 	int exit_code = 0;
 
@@ -426,16 +431,18 @@ int shim_main(int argc, char **argv)
 	s.lock = passed.lock;
 	s.channel = passed.channel;
 	if (self_protect(argv, &e) < 0 || become_daemon(&passed, &e) < 0)
-		return report_failure(passed.channel, 0, &e);
-	if (args_name_spare(argc, argv) && !spare_await(&s, argv[1]))
+		return is_spare ? 1 : report_failure(s.channel, 0, &e);
+	if (is_spare && !spare_run(&s, argv, env))
 		return 0;
 	(void)prctl(PR_SET_NAME, "shoal-shim", 0, 0, 0);
-	if (shim_setup(&s, argv[1], &exit_code, &e) < 0)
-		return report_failure(passed.channel, exit_code, &e);
+	if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
+		err_sys(&e, "cannot become a child subreaper");
+	if (e.code || shim_setup(&s, argv[1], &exit_code, &e) < 0)
+		return report_failure(s.channel, exit_code, &e);
 	if (s.target >= 0)
 		close(TAKE_FD(s.target));
-	if (passed.channel >= 0 && send_ready(&s, passed.channel, &e) < 0)
-		return report_failure(passed.channel, 0, &e);
+	if (s.channel >= 0 && send_ready(&s, s.channel, &e) < 0)
+		return report_failure(s.channel, 0, &e);
 	(void)malloc_trim(0);
 	return shim_loop(&s);
 }

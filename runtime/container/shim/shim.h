@@ -95,13 +95,14 @@ struct shim {
 	uint64_t thaw_ms;         /* when that ends */
 	struct shim_lease *lease; /* shared with the watchdog; NULL before the first SHIM_LEASE */
 	pid_t watchdog;           /* 0 without a lease */
+	int empty_mounts;         /* from the spare, until the container is created; or -1 */
 	struct peer *peers[LIMIT_SHIM_CLIENTS];
 	size_t n_peers;
 };
 
 /*
  * Runs the shim and returns its exit status. The arguments are DIR [FD [LOCK [PIDFD]]]:
- * - DIR is the runtime directory, or a placeholder in a spare (shim_spare.h).
+ * - DIR is the runtime directory, or a placeholder in the spare (shim_spare.h).
  * - FD is the socket to shim_spawn().
  * - LOCK is a descriptor that holds a lock on DIR. The lock, not shim.sock or shim.pid, is what
  *   proves that a shim is alive.

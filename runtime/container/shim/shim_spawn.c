@@ -169,57 +169,61 @@ static int shim_execute(int binary_fd, const char *dir, int channel, int lock, i
 	return status < 0 ? err_code(e, status, "cannot execute the shim") : 0;
 }
 
-/* Executes a shim. Returns our end of its channel, or -errno. */
-static int channel_open(int binary_fd, const char *dir, int lock, int target, int timeout_ms,
-			struct err *e)
+int shim_spare_start(int binary_fd, int timeout_ms, struct err *e)
 {
+	auto_free char *padded = xasprintf("%-*s", SHIM_SPARE_DIR_MAX - 1, SHIM_SPARE_OPTION);
 	auto_close int ours = -1;
 	int pair[2];
 	int rc;
 
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "cannot create a socket pair");
 	ours = pair[0];
-	(void)fcntl(ours, F_SETFL, O_NONBLOCK);
-	rc = shim_execute(binary_fd, dir, pair[1], lock, target, timeout_ms, e);
+	rc = shim_execute(binary_fd, padded, pair[1], -1, -1, timeout_ms, e);
 	close(pair[1]);
 	return rc < 0 ? rc : TAKE_FD(ours);
 }
 
-int shim_spare_start(int binary_fd, int timeout_ms, struct err *e)
+bool shim_spare_has_exited(int spare)
 {
-	auto_free char *padded = xasprintf("%-*s", SHIM_SPARE_DIR_MAX - 1, SHIM_SPARE_OPTION);
+	struct pollfd hangup = {.fd = spare};
 
-	return channel_open(binary_fd, padded, -1, -1, timeout_ms, e);
+	return poll(&hangup, 1, 0) > 0;
 }
 
-static bool spare_assign(int spare, const char *dir, int lock)
+static bool spare_assign(int spare, const char *dir, int channel, int lock)
 {
+	const int fds[] = {channel, lock};
 	size_t n = strlen(dir) + 1;
 
 	return spare >= 0 && n <= SHIM_SPARE_DIR_MAX &&
-	       fd_pass_send(spare, dir, n, &lock, 1, 0) == (ssize_t)n;
+	       fd_pass_send(spare, dir, n, fds, ARRAY_LEN(fds), MSG_DONTWAIT) == (ssize_t)n;
 }
 
-/* Connects `c` to the spare, which it takes over, or to a new shim. Does not wait for the shim. */
+/* Connects `c` to a new shim, without waiting for it. Takes `spare` over, which may be -1. */
 static int spawn_connected(int binary_fd, int spare, const char *dir, int target, int timeout_ms,
 			   struct shim_client *c, struct err *e)
 {
 	auto_close int lock = take_lock(dir);
-	auto_close int channel = spare;
-	int fd;
+	auto_close int socket = spare;
+	auto_close int ours = -1;
+	int pair[2];
+	int rc = 0;
 
 	shim_client_init(c);
 	if (lock < 0)
 		return err_code(e, lock, "cannot lock %s: a previous shim may still be running",
 				dir);
-	fd = spare_assign(channel, dir, lock)
-		     ? TAKE_FD(channel)
-		     : channel_open(binary_fd, dir, lock, target, timeout_ms, e);
-	if (fd < 0)
-		return fd;
-	c->fd = fd;
-	return 0;
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+		return err_sys(e, "cannot create a socket pair");
+	ours = pair[0];
+	(void)fcntl(ours, F_SETFL, O_NONBLOCK);
+	if (!spare_assign(socket, dir, pair[1], lock))
+		rc = shim_execute(binary_fd, dir, pair[1], lock, target, timeout_ms, e);
+	close(pair[1]);
+	if (rc == 0)
+		c->fd = TAKE_FD(ours);
+	return rc;
 }
 
 /* Returns true if the shim sent no valid message, in which case it must be killed. */

@@ -450,5 +450,6 @@ int wrap_shim_lost_cleanup(const char *dir, int timeout_ms, struct err *e)
 
 STUB(shim_binary_open, int, (const char *path, struct err *e), descriptor_new(NULL));
 STUB(shim_spare_start, int, (int binary, int ms, struct err *e), descriptor_new(NULL));
+STUB(shim_spare_has_exited, bool, (int spare), false);
 STUB(orphan_find, char *, (const char *kept, pid_t pid, const char *group), NULL);
 STUB(shim_group_read, int, (const char *dir, char **ret, struct err *e), -ENOENT);
