@@ -12,6 +12,16 @@ foreach(library lockstep planted)
 	add_dependencies(test-programs ${library})
 endforeach()
 
+# The tracer with which shims.py counts the work of shims, and a shim with a regression.
+add_executable(stepper stepper.c)
+get_target_property(shim_libraries shoal-shim LINK_LIBRARIES)
+add_executable(planted-shim planted_shim.c ${PROJECT_SOURCE_DIR}/main/shoal-shim.c)
+target_include_directories(planted-shim PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(planted-shim PRIVATE ${shim_libraries})
+target_link_options(planted-shim PRIVATE -static-pie LINKER:--wrap=process_reset_signals)
+add_dependencies(planted-shim shoal-shim)
+add_dependencies(test-programs stepper planted-shim)
+
 # The name of the file that has this build's budgets.
 string(REGEX MATCH "^[0-9]+" major ${CMAKE_C_COMPILER_VERSION})
 string(REPLACE GNU gcc compiler ${CMAKE_C_COMPILER_ID})

@@ -19,7 +19,7 @@ def this_host():
 
 
 def depend_on_host(names):
-    return [name for name in names if name.startswith(("container-", "daemon-"))]
+    return [name for name in names if name.startswith(("container-", "daemon-", "shim-"))]
 
 
 def number(value):

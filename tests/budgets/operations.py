@@ -6,6 +6,7 @@ because of them. That second begins on a whole one, so that periodic work always
 """
 
 import contextlib
+import functools
 import signal
 import subprocess
 import tempfile
@@ -19,6 +20,13 @@ IMAGE = "budget:1"
 STOCK, PENDING = 90, 65  # the services without tasks and the unplaceable tasks that exist beforehand
 SERVICES, CONTAINERS, LISTS = 10, 5, 10
 CONTAINER = {"Image": IMAGE, "Cmd": ["sleep", "1000"]}
+
+
+@functools.cache
+def image_archive():
+    with tempfile.TemporaryDirectory() as directory:
+        subprocess.run([TOP / "deploy/mkimage", IMAGE, f"{directory}/image.tar"], check=True)
+        return Path(directory, "image.tar").read_bytes()
 
 
 def service(name, replicas=1, version="1", constraint="node.role==worker"):
@@ -60,13 +68,10 @@ class Run:
     def prepare(self):
         manager, worker = self.manager, self.worker
         self.swarm.link({manager: MANAGER, worker: WORKER})
-        with tempfile.TemporaryDirectory() as directory:
-            subprocess.run([TOP / "deploy/mkimage", IMAGE, f"{directory}/image.tar"], check=True)
-            image = Path(directory, "image.tar").read_bytes()
         for host in manager, worker:
             host.start()
         for host in manager, worker:
-            host.call("POST", "/images/load", image)
+            host.call("POST", "/images/load", image_archive())
         manager.call("POST", "/swarm/init", {"ListenAddr": MANAGER, "AdvertiseAddr": MANAGER})
         for number in range(CONTAINERS):
             manager.call("POST", f"/containers/create?name=old{number}", CONTAINER)

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -27,13 +28,16 @@ def test_a_count_fails_only_outside_the_tolerance(counter, budget, count, fails)
 
 @pytest.mark.slow
 def test_a_planted_regression_fails_the_operations_that_it_affects(tmp_path):
-    """See tests/budgets/planted.c. The manager sends no HTTP response in daemon-start and task-report."""
+    """See tests/budgets/planted*.c. The manager sends no HTTP response in daemon-start and task-report."""
     directory = tmp_path / "tests/budgets"
     directory.mkdir(parents=True)
     (directory / "liblockstep.so").symlink_to(BUILD / "tests/budgets/libplanted.so")
-    (directory / "file-name").symlink_to(BUILD / "tests/budgets/file-name")
-    done = subprocess.run([TOP / "tests/budgets/run", "--build", tmp_path, "--daemon", BUILD],
-                          stdout=subprocess.PIPE, text=True)
+    for name in "file-name", "stepper":
+        (directory / name).symlink_to(BUILD / "tests/budgets" / name)
+    if (shim := BUILD / "tests/budgets/planted-shim").exists():
+        shutil.copytree(BUILD / "bin", tmp_path / "bin")
+        shutil.copy(shim, tmp_path / "bin/shoal-shim")
+    done = subprocess.run([TOP / "tests/budgets/run", "--build", tmp_path], stdout=subprocess.PIPE, text=True)
     if done.stdout.startswith("skipped: "):
         pytest.skip(done.stdout.splitlines()[0].removeprefix("skipped: "))
     print(done.stdout)
@@ -41,4 +45,6 @@ def test_a_planted_regression_fails_the_operations_that_it_affects(tmp_path):
     assert done.returncode == 1
     assert re.findall(r"(\S+) are more than 2 % above", failures["task-list"]) == [
         "instructions", "allocations", "syscalls"]
+    for name in () if "skipped daemon-start" in done.stdout else ("shim-container", "shim-exec"):
+        assert re.findall(r"(\S+) are more than 2 % above", failures[name]) == ["instructions", "syscalls"]
     assert not {"daemon-start", "task-report"} & failures.keys()
