@@ -146,12 +146,16 @@ def test_spares_do_not_change_the_isolation(daemon, name, tmp_path, options):
         subprocess.run(["mount", "--make-shared", source], check=True)
         (source / "file").touch()
         daemon.docker("create", "--name", name, *options.format(source).split(), IMAGE, "sleep", "600")
+        describe()  # An overlay shows other options when it is mounted for the first time.
         daemon.stop()
         daemon.start()
         without, _ = describe()
         assert not spare_shims(daemon)
         spare, _ = prepare(daemon)
-        assert describe() == (without, spare)
+        found, grandparent = describe()
+    assert grandparent == spare
+    for key, value in without.items():
+        assert found[key] == value, key
 
 
 @pytest.mark.slow
@@ -170,17 +174,21 @@ def test_a_container_without_directories_of_the_host_gets_no_copy_of_its_mounts(
 
 
 @pytest.mark.slow
-def test_the_spare_keeps_no_file_system_in_use(daemon, tmp_path):
-    libc = ctypes.CDLL(None)
-    with open(libc.inotify_init1(os.O_CLOEXEC), "rb", buffering=0) as events:
-        with tmpfs(tmp_path / "early") as early:
-            daemon.stop()
-            daemon.start()
-            spare = prepare(daemon)[0]
-            assert libc.inotify_add_watch(events.fileno(), bytes(early), IN_DELETE_SELF) >= 0
+def test_the_spare_keeps_no_file_system_in_use(tmp_path):
+    """The daemon has a mount namespace of its own, so that no other test can copy the mount."""
+    libc, early = ctypes.CDLL(None), tmp_path / "early"
+    early.mkdir()
+    with own_daemon(tmp_path) as daemon, open(libc.inotify_init1(os.O_CLOEXEC), "rb", buffering=0) as events:
+        daemon.stop()
+        daemon.wrapper = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs "$0" && exec "$@"', early]
+        daemon.start()
+        spare, _ = prepare(daemon)
+        pid = daemon.process.pid
+        assert libc.inotify_add_watch(events.fileno(), f"/proc/{pid}/root{early}".encode(), IN_DELETE_SELF) >= 0
+        subprocess.run(["nsenter", f"--target={pid}", "--mount", "umount", early], check=True)
         # The kernel sends IN_UNMOUNT when the last copy of the mount is gone.
         wait_for("the file system is released", lambda: select.select([events], [], [], 0)[0])
-    assert spare_shims(daemon) == [spare]
+        assert spare_shims(daemon) == [spare]
 
 
 @pytest.mark.slow
