@@ -97,7 +97,7 @@ static const struct field control_request_fields[] = {
 	FIELD_PTR(T, 270, dns_zone, NULL, 0, dns_zone_status),
 	FIELD_BOOL(T, 280, overloaded, NULL, 0),
 	FIELD_STRS(T, 281, deferred, NULL, 0),
-	FIELD_STRS(T, 282, due, NULL, 0),
+	FIELD_STRS(T, 282, released, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));

@@ -151,10 +151,9 @@ struct control_request {
 	 * just stopped responding, and manager hosts that do respond.
 	 */
 	struct strs silent, suspected, present;
-	bool overloaded; /* NODES_ALIVE: manager `id` is too busy to hear its agents in time */
-	/* NODES_LOST: further lost nodes, which keep their tasks for now; those that do so no more
-	 */
-	struct strs deferred, due;
+	bool overloaded;      /* NODES_ALIVE: manager `id` is too busy to hear its agents in time */
+	struct strs deferred; /* NODES_LOST: more lost nodes, which keep their tasks for now */
+	struct strs released; /* NODES_LOST: deferred nodes whose tasks are now to be replaced */
 	/* NODE_SEEN with a description: the host's identity (struct stream_machine) */
 	uint64_t host;
 	/*

@@ -269,7 +269,7 @@ int control_nodes_lost(struct control *c, const struct control_request *r, struc
 	const struct node *n;
 
 	(void)e;
-	STRS_EACH (id, &r->due)
+	STRS_EACH (id, &r->released)
 		if ((n = store_node(c->view, id)) && node_is_deferred(&n->status))
 			node_lose(c, n, false);
 	STRS_EACH (id, &r->ids)

@@ -205,6 +205,22 @@ static void depends_task_event(struct controller *controller, const struct store
 		name_changed(c, svc->spec.name);
 }
 
+/* A node can go down and return without a change of its tasks. */
+static void depends_node_event(struct controller *controller, const struct store *s,
+			       const struct node *old, const struct node *cur)
+{
+	struct controller_depends *c =
+		container_of(controller, struct controller_depends, controller);
+	const struct task *t;
+	struct store_walk w;
+
+	if (!c->awaited || !old || !cur ||
+	    (old->status.state == NODE_DOWN) == (cur->status.state == NODE_DOWN))
+		return;
+	for (store_walk_node_tasks(&w, s, cur->o.id); (t = store_walk_next(&w));)
+		depends_task_event(controller, s, t, t);
+}
+
 static void depends_end(struct controller *controller)
 {
 	struct controller_depends *c =
@@ -225,6 +241,7 @@ static const struct controller_class depends_class = {
 	.derives = {KIND_SERVICE},
 	.service = depends_service_event,
 	.task = depends_task_event,
+	.node = depends_node_event,
 	.step = depends_step,
 };
 

@@ -48,7 +48,7 @@ static void replicated_shrink(struct shrink *s, const struct slot_service *tasks
 	if (s->chosen && (s->replicas != want || s->removed == s->n))
 		shrink_done(s);
 	if (!s->chosen) {
-		if (!shrink_read(s, tasks, visits)) {
+		if (!shrink_read(s, step->store, tasks, visits)) {
 			step->behind = true;
 			return;
 		}

@@ -18,7 +18,8 @@ struct shrink {
 };
 
 /* Reads further slots, and counts them in *looks. Returns false if it needs another step. */
-bool shrink_read(struct shrink *s, const struct slot_service *service, size_t *visits);
+bool shrink_read(struct shrink *s, const struct store *store, const struct slot_service *service,
+		 size_t *visits);
 /* Chooses `excess` of the slots that were read. */
 void shrink_choose(struct shrink *s, size_t excess);
 void shrink_done(struct shrink *s);

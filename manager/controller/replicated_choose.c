@@ -1,10 +1,11 @@
 /*
  * Choosing the slots to remove when scaling down.
  *
- * Tasks without a node go first. Next come tasks on the nodes with the most replicas, so that the
- * remaining ones stay balanced. On a tie, tasks that are not running go before those that are, and
- * then higher slots before lower ones. With sticky placement only the number counts, because a
- * service that is created again starts with the lowest slots and must find their data current.
+ * Tasks without a node, or on one that is down, go first. Next come tasks on the nodes with the
+ * most replicas, so that the remaining ones stay balanced. On a tie, tasks that are not running go
+ * before those that are, and then higher slots before lower ones. With sticky placement only the
+ * number counts, because a service that is created again starts with the lowest slots and must find
+ * their data current.
  *
  * Reading the tasks of a large service takes several steps. What is needed of each is noted in a
  * compact array, which is then sorted in linear time.
@@ -27,10 +28,12 @@ static bool choose_runs(const struct slot *slot)
 	return false;
 }
 
-static void candidate_add(struct shrink *s, size_t number, const struct slot *slot)
+static void candidate_add(struct shrink *s, const struct store *store, size_t number,
+			  const struct slot *slot)
 {
 	const struct task *t = slot_wanted(slot);
-	struct idset_entry *node = t && t->node ? idset_put(&s->nodes, t->node) : NULL;
+	struct idset_entry *node =
+		t && controller_task_node_up(store, t) ? idset_put(&s->nodes, t->node) : NULL;
 
 	if (node && !node->number)
 		node->number = idset_count(&s->nodes);
@@ -42,13 +45,14 @@ static void candidate_add(struct shrink *s, size_t number, const struct slot *sl
 							  .running = choose_runs(slot)};
 }
 
-bool shrink_read(struct shrink *s, const struct slot_service *service, size_t *visits)
+bool shrink_read(struct shrink *s, const struct store *store, const struct slot_service *service,
+		 size_t *visits)
 {
 	for (s->read = MAX_OF(s->read, 1); s->read < service->n; s->read++) {
 		if (++*visits > CONTROLLER_VISITS)
 			return false;
 		if (service->v[s->read].kept)
-			candidate_add(s, s->read, &service->v[s->read]);
+			candidate_add(s, store, s->read, &service->v[s->read]);
 	}
 	return true;
 }

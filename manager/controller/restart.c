@@ -190,11 +190,12 @@ static void earlier_iteration_step(struct controller_step *step, const struct ta
 
 /*
  * Returns whether the task stays on its node for now, although that is down. A deferred node waits
- * for its turn (manager/liveness). And a node is marked down after a few seconds of silence, which
- * is too soon to abandon the data in a local volume.
+ * for its turn (manager/liveness), except with tasks that a start or an update is waiting for. And
+ * a node is marked down after a few seconds of silence, which is too soon to abandon the data in a
+ * local volume.
  */
 static bool down_node_wait(struct controller_restart *c, const struct controller_step *step,
-			   const struct task *t)
+			   const struct service *svc, const struct task *t)
 {
 	const struct node *n = t->node ? store_node(step->store, t->node) : NULL;
 	const struct template *tpl;
@@ -203,7 +204,8 @@ static bool down_node_wait(struct controller_restart *c, const struct controller
 	if (!n || n->status.state != NODE_DOWN || n->spec.availability == AVAILABILITY_DRAIN ||
 	    task_state_final(t->status.state))
 		return false;
-	if (node_is_deferred(&n->status))
+	if (node_is_deferred(&n->status) && t->status.state == TASK_RUNNING &&
+	    (service_update_is_over(svc) || t->template_version != svc->template_version))
 		return true;
 	until = n->o.updated + LIMIT_VOLUME_WAIT_MS * NS_PER_MS;
 	tpl = store_template(step->store, t->service, t->template_version);
@@ -294,7 +296,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		drain_older_step(c, step, slot, svc, t);
 		return;
 	}
-	if (down_node_wait(c, step, t) || withheld_replace(c, step, slot, svc, t))
+	if (down_node_wait(c, step, svc, t) || withheld_replace(c, step, slot, svc, t))
 		return;
 	if (relocation_drains(step->store, svc, t)) {
 		drain_task_step(c, step, slot, svc, t);

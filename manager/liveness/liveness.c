@@ -66,10 +66,13 @@ struct liveness {
 	uint64_t led_until_ms;        /* when its leadership ended; 0 if it has not */
 	struct world_timer timer;
 	struct stall_watch stall;
-	uint64_t since_ms;      /* on the leader: missed heartbeats count from here */
-	uint64_t returned_ms;   /* when a node was last heard from that had to find a manager */
-	uint64_t overloaded_ms; /* when this manager was last overloaded; 0 if never */
-	uint64_t follower_behind_ms; /* when a follower was, or could not report; 0 if never */
+	uint64_t since_ms;    /* on the leader: missed heartbeats count from here */
+	uint64_t returned_ms; /* when a node was last heard from that had to find a manager */
+	/* The latest overload of this manager. One that recurs within six heartbeats continues. */
+	struct {
+		uint64_t first_ms, last_ms;
+	} overload;
+	uint64_t follower_behind_ms; /* when a follower was last overloaded or unable to report */
 	struct replacement_rate replacements;
 	/* Between these times, a node that has not been heard from since `heard_ms` is absent. */
 	struct {
@@ -240,17 +243,18 @@ void liveness_disconnected(struct liveness *l, const char *node)
 
 void liveness_overloaded(struct liveness *l)
 {
-	uint64_t now = liveness_now_ms(l);
+	uint64_t now = liveness_now_ms(l), beat = liveness_beat_ms(l);
 
-	if (!l->overloaded_ms ||
-	    now - l->overloaded_ms > LOST_BEATS_NEW_LEADER * liveness_beat_ms(l))
+	if (!l->overload.last_ms || now - l->overload.last_ms > LOST_BEATS_NEW_LEADER * beat) {
 		log_info("this manager is overloaded; nodes get more time for their heartbeats "
 			 "until it has caught up");
-	l->overloaded_ms = now;
-	if (l->leading)
-		l->since_ms = now;
-	else
+		l->overload.first_ms = now;
+	}
+	l->overload.last_ms = now;
+	if (!l->leading)
 		l->overload_due = true;
+	else if (now - l->overload.first_ms <= LIMIT_OVERLOAD_BEATS * beat)
+		l->since_ms = now;
 }
 
 void liveness_follower_behind(struct liveness *l, uint64_t ago_ms)
@@ -575,20 +579,20 @@ static void lost_nodes_mark(struct liveness *l)
 
 	STRS_EACH (id, &l->scan.deferred)
 		if (replacement_admit(l, id))
-			strs_add(&r.due, id);
+			strs_add(&r.released, id);
 	STRS_EACH (id, &l->scan.lost)
 		strs_add(replacement_admit(l, id) ? &r.ids : &r.deferred, id);
 	if (r.deferred.n)
 		log_warn("many nodes were lost at once, so the tasks of %zu of them are replaced "
 			 "later; drain a node to replace its tasks now",
 			 r.deferred.n);
-	if (l->scan.lost.n || r.due.n) {
+	if (l->scan.lost.n || r.released.n) {
 		l->more_lost = l->scan.lost.n == LIMIT_NODES_LOST;
 		l->losing = manager_control(l->manager, &r, liveness_lost_done, l);
 	}
 	strs_done(&r.ids);
 	strs_done(&r.deferred);
-	strs_done(&r.due);
+	strs_done(&r.released);
 }
 
 static void scan_finish(struct liveness *l)

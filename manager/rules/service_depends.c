@@ -136,6 +136,13 @@ static bool has_started(const struct task *t)
 		t->status.container->pid > 0);
 }
 
+static bool is_on_down_node(const struct store *s, const struct task *t)
+{
+	const struct node *n = t->node ? store_node(s, t->node) : NULL;
+
+	return n && n->status.state == NODE_DOWN;
+}
+
 /* Counts one position. For a global service, it is required only if its node should run a task. */
 static void place_count(const struct store *s, struct places *p, const struct task **tasks,
 			size_t n)
@@ -149,8 +156,10 @@ static void place_count(const struct store *s, struct places *p, const struct ta
 		/* A job's task can complete after it was replaced, and then decides the outcome. */
 		if (tasks[i]->iteration && tasks[i]->status.state == TASK_COMPLETE)
 			last = tasks[i];
-		started |= task_is_wanted(tasks[i]) && has_started(tasks[i]);
-		running |= task_is_wanted(tasks[i]) && task_is_ready(tasks[i]);
+		if (!task_is_wanted(tasks[i]) || is_on_down_node(s, tasks[i]))
+			continue;
+		started |= has_started(tasks[i]);
+		running |= task_is_ready(tasks[i]);
 	}
 	failed = last->status.state == TASK_FAILED || last->status.state == TASK_REJECTED;
 	p->started += started || last->status.state == TASK_COMPLETE;
@@ -159,7 +168,8 @@ static void place_count(const struct store *s, struct places *p, const struct ta
 	if (failed && !task_is_wanted(last) && !p->lost)
 		p->lost = last;
 	if (last->global)
-		p->wanted += task_is_wanted(last) || last->status.state == TASK_COMPLETE ||
+		p->wanted += (task_is_wanted(last) && !is_on_down_node(s, last)) ||
+			     last->status.state == TASK_COMPLETE ||
 			     (failed && node && node_keeps_tasks(node));
 }
 

@@ -270,7 +270,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 	if (overload_sample(&d->overload, now, CHECK_MS,
 			    stream_hub_is_behind(manager_hub(d->manager)))) {
 		liveness_overloaded(d->liveness);
-		stalled = true;
+		d->overloaded_ms = now;
 	}
 	if (rc == 0)
 		d->leaderless_from_ms = 0;
@@ -289,7 +289,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 		else if (cannot_report)
 			stream_close(s->stream, -EHOSTUNREACH,
 				     "this manager cannot pass heartbeats on to the leader");
-		else if (now - s->last_beat_ms > silence)
+		else if (now - MAX_OF(s->last_beat_ms, d->overloaded_ms) > silence)
 			stream_close(s->stream, -ETIMEDOUT, "no heartbeat");
 		else if (digest && s->nets)
 			session_schedule(s, DUE_DIGESTS);

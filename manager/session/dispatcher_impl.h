@@ -211,6 +211,7 @@ struct dispatcher {
 	uint64_t leaderless_from_ms; /* since when there has been no leader; 0 if there is one */
 	uint64_t last_digest_ms;
 	uint64_t unreported_from_ms; /* since when it cannot report to its leader, or 0 */
+	uint64_t overloaded_ms;      /* when this manager was last overloaded, or 0 */
 	struct overload_watch overload;
 	struct stall_watch stall;
 	struct dispatcher_trust trust;

@@ -21,9 +21,8 @@
 #define LIMIT_STREAM_REASON 480           /* bytes of the reason for closing a stream */
 #define LIMIT_STREAM_BACKLOG 1024         /* listen backlog for connections awaiting a handshake */
 #define LIMIT_SESSION_FLUSHES 256 /* sessions that a manager writes to per event-loop iteration */
-#define LIMIT_SESSION_WAIT_MS                                                                   \
-	1000                     /* wait of a session for its turn before the manager is behind \
-				  */
-#define LIMIT_SESSION_READ_MS 10 /* CPU time of an iteration after which sessions are not read */
+#define LIMIT_SESSION_READ_MS 10  /* CPU time of an iteration after which sessions are not read */
+/* How long a session waits for its turn before the manager counts as behind. */
+#define LIMIT_SESSION_WAIT_MS 1000
 /* The lifetime of a stream whose peer's certificate has expired or is not yet valid. */
 #define LIMIT_UNTIMELY_MS 60000

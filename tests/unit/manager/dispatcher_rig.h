@@ -38,6 +38,7 @@ static struct agent {
 	struct agent_table tables[TABLES];
 	bool slow;      /* it never confirms a table */
 	bool deaf;      /* it drops all peer table frames */
+	bool mute;      /* it sends no heartbeats */
 	bool stop;      /* it was told to stop a task */
 	double stop_ms; /* when it was last told so */
 	double table_ms;
@@ -198,6 +199,7 @@ static inline void agent_describe(struct agent *a, uint16_t type)
 	struct session_known known[TABLES];
 	struct session_open open = {.description = n->description,
 				    .known.v = known,
+				    .seeks = true,
 				    .patient = a->patient,
 				    .version_stored = a->version_stored,
 				    .assigned_version = a->assigned_version};
@@ -394,7 +396,7 @@ static inline void agents_beat(void)
 		return;
 	beat_ms = mono_ms(NULL) + RIG_BEAT_MS;
 	for (unsigned i = 0; i < n_agents; i++)
-		if (agents[i].stream.ops)
+		if (agents[i].stream.ops && !agents[i].mute)
 			agent_say(&agents[i], SESSION_BEAT, NULL, NULL);
 }
 

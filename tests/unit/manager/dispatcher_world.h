@@ -28,6 +28,7 @@ struct stream {
 	struct stream_peer peer;
 	int *close_code; /* if set, any close code is allowed and stored here */
 	bool paused;
+	double silent_from_ms; /* when its host stopped responding, or 0 */
 };
 
 struct forward {
@@ -72,6 +73,8 @@ static struct {
 	size_t note_bytes;
 	bool holds; /* requests with task statuses go to `held` instead of succeeding at once */
 	LIST_OF(struct held_call) held;
+	bool behind;        /* connections are waiting at all managers */
+	size_t lost;        /* nodes that the leader has asked to mark down */
 	int barrier_status; /* the result of read barriers */
 	size_t members;     /* the size of the Raft group, for code that only counts them */
 } rig;
@@ -148,6 +151,7 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	const struct control_answer answer = {0};
 
 	(void)m;
+	rig.lost += r->op == CONTROL_NODES_LOST ? r->ids.n : 0;
 	if (rig.holds && r->op == CONTROL_TASK_STATUS) {
 		struct held_call *call = LIST_ADD(&rig.held);
 
@@ -292,7 +296,7 @@ void stream_close(struct stream *s, int code, const char *reason)
 bool stream_hub_is_behind(const struct stream_hub *h)
 {
 	(void)h;
-	return false;
+	return rig.behind;
 }
 
 uint64_t stream_idle_ms(const struct stream *s)
@@ -303,8 +307,7 @@ uint64_t stream_idle_ms(const struct stream *s)
 
 uint32_t stream_silence_ms(const struct stream *s)
 {
-	(void)s;
-	return 0;
+	return s->silent_from_ms > 0 ? (uint32_t)(rig.now_ms - s->silent_from_ms) : 0;
 }
 
 struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uint32_t timeout_ms,

@@ -7,7 +7,6 @@
 #include "unit/manager/controllers.h"
 
 #include "base/limits/swarm/service.h"
-#include "model/swarm/status_codes.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 
@@ -101,29 +100,6 @@ static void other_tasks_move_at_once(void **state)
 	assert_runs_on(c, 1, "n2");
 	assert_string_equal(task_in(c, "web", 1)->node, "n2");
 	controllers_free(c);
-}
-
-static void a_task_stays_on_a_deferred_node_until_its_turn_or_a_drain(void **state)
-{
-	for (int drain = 0; drain < 2; drain++) {
-		struct controllers *c = cluster(NULL);
-		struct node *n = controllers_edit(c, KIND_NODE, "n1");
-
-		n->status.state = NODE_DOWN;
-		node_deferred_set(&n->status, "it waits");
-		controllers_update(c, n);
-		controllers_pass(c, 60 * MINUTE);
-		assert_runs_on(c, 1, "n1");
-		n = controllers_edit(c, KIND_NODE, "n1");
-		if (drain)
-			n->spec.availability = AVAILABILITY_DRAIN;
-		else
-			str_set(&n->status.message, "its turn has come");
-		controllers_update(c, n);
-		controllers_pass(c, LIMIT_VOLUME_WAIT_MS * NS_PER_MS);
-		assert_runs_on(c, 1, "n2");
-		controllers_free(c);
-	}
 }
 
 static void a_sticky_task_waits_for_its_node(void **state)
@@ -397,7 +373,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_task_with_a_volume_stays_on_a_down_node_for_a_while),
 		cmocka_unit_test(other_tasks_move_at_once),
-		cmocka_unit_test(a_task_stays_on_a_deferred_node_until_its_turn_or_a_drain),
 		cmocka_unit_test(a_sticky_task_waits_for_its_node),
 		cmocka_unit_test(a_reset_releases_a_slot_once),
 		cmocka_unit_test(slots_keep_their_nodes_through_updates_and_scaling),

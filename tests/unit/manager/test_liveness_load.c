@@ -58,6 +58,20 @@ static void test_an_overloaded_leader_counts_no_missed_heartbeats(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 }
 
+static void test_an_endless_overload_does_not_excuse_a_node_forever(void **state)
+{
+	struct fixture *f = *state;
+
+	liveness_leading(f->l, true);
+	pass(f, 10 * BEAT_MS, NODE);
+	for (unsigned i = 0; i <= LIMIT_OVERLOAD_BEATS + 6; i++) {
+		assert_int_equal(state_of(f, NODE), NODE_READY);
+		liveness_overloaded(f->l);
+		pass(f, BEAT_MS, NULL);
+	}
+	assert_int_equal(state_of(f, NODE), NODE_DOWN);
+}
+
 static void test_an_overloaded_follower_reports_it_once(void **state)
 {
 	struct fixture *f = *state;
@@ -273,9 +287,9 @@ static void test_a_deferred_node_that_returns_is_not_lost_when_its_turn_comes(vo
 	workers_add(f, lost, true);
 	workers_beat(f, lost, lost, 6 * BEAT_MS);
 	workers_beat(f, lost - 1, lost, CHECK_MS);
-	strs_add(&late.due, worker(lost - 1).id);
+	strs_add(&late.released, worker(lost - 1).id);
 	build(&f->m, &late);
-	strs_done(&late.due);
+	strs_done(&late.released);
 	assert_int_equal(state_of(f, worker(lost - 1).id), NODE_READY);
 	assert_null(store_node(f->m.store, worker(lost - 1).id)->status.message);
 }
@@ -287,6 +301,7 @@ int main(void)
 		cmocka_unit_test(test_a_manager_is_overloaded_after_being_behind_for_the_limit),
 		cmocka_unit_test(test_late_timers_add_up_unless_they_are_rare),
 		EACH(test_an_overloaded_leader_counts_no_missed_heartbeats),
+		EACH(test_an_endless_overload_does_not_excuse_a_node_forever),
 		EACH(test_an_overloaded_follower_reports_it_once),
 		EACH(test_nodes_get_six_heartbeats_after_a_followers_overload),
 		EACH(test_an_overloaded_follower_does_not_excuse_a_node_forever),
