@@ -8,6 +8,10 @@
 
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
+#include "manager/store/tree_prefetch.h"
+
+#define PREFETCH_CHANGES 16 /* changes whose searches wait for memory together */
+#define PREFETCH_TASKS 4096 /* the indexes of fewer tasks stay in the cache */
 
 /* ---- The log ---- */
 
@@ -75,6 +79,32 @@ static enum store_verdict change_check(const struct store *s, const struct chang
 	return apply_name_is_taken(s, c) ? STORE_EXISTS : STORE_APPLIED;
 }
 
+/* Prefetches what the next changes of tasks will look up, and outside a fork what they replace. */
+static void changes_prefetch(const struct store *s, const struct change *v, size_t n)
+{
+	const struct tree *tasks = s->now.kinds[KIND_TASK];
+	struct tree_prefetch searches[3 * PREFETCH_CHANGES];
+	size_t used = 0;
+
+	if (n < 2 || tree_size(tasks) < PREFETCH_TASKS)
+		return;
+	for (size_t i = 0; i < MIN_OF(n, (size_t)PREFETCH_CHANGES); i++) {
+		const struct task *t = (const struct task *)v[i].object;
+		uint64_t rank = tree_text_rank(v[i].id);
+
+		if (v[i].kind != KIND_TASK)
+			continue;
+		searches[used++] = (struct tree_prefetch){.tree = tasks, .rank = rank};
+		if (!t || !t->service || !t->node || s->origin)
+			continue;
+		searches[used++] = (struct tree_prefetch){
+			s->now.service_tasks, tree_text_rank(t->service), rank, true, NULL};
+		searches[used++] = (struct tree_prefetch){
+			s->now.node_tasks, tree_text_rank(t->node), rank, true, NULL};
+	}
+	tree_prefetch(searches, used);
+}
+
 /* Applies and logs the changes at version s->now.version, or none of them. */
 static enum store_verdict changes_apply(struct store *s, const struct changes *c, size_t from,
 					struct store_log *log, struct store_result *ret)
@@ -84,8 +114,11 @@ static enum store_verdict changes_apply(struct store *s, const struct changes *c
 	*ret = (struct store_result){.version = s->now.version};
 	for (size_t i = from; i < c->n; i++) {
 		const struct change *change = &c->v[i];
-		const struct object *old = store_get(s, change->kind, change->id);
+		const struct object *old;
 
+		if ((i - from) % PREFETCH_CHANGES == 0)
+			changes_prefetch(s, change, c->n - i);
+		old = store_get(s, change->kind, change->id);
 		ret->verdict = change_check(s, change, old);
 		if (ret->verdict != STORE_APPLIED) {
 			ret->change = i;

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "manager/store/store_impl.h"
+#include "manager/store/tree_prefetch.h"
 
 #define SNAPSHOT_MAGIC "shoalst1"
 #define SNAPSHOT_PIECE (64u << 10)
@@ -66,12 +67,15 @@ int store_pin_encode(const struct store_pin *pin, int (*sink)(void *arg, const v
 	(void)buf_adds(&s.out, SNAPSHOT_MAGIC);
 	tlv_varint_write(&s.out, pin->roots.version);
 	for (int kind = KIND_NONE + 1; rc == 0 && kind < KIND_LIMIT; kind++) {
-		const struct object *o;
+		const struct object *o, *next;
 		struct store_walk w;
 
 		store_pin_walk(&w, pin, (enum object_kind)kind);
-		while (rc == 0 && (o = store_walk_next(&w)))
+		for (o = store_walk_next(&w); rc == 0 && o; o = next) {
+			next = store_walk_next(&w);
+			tree_prefetch_object(next);
 			rc = object_save(&s, o);
+		}
 	}
 	tlv_varint_write(&s.out, SNAPSHOT_END);
 	tlv_varint_write(&s.out, s.count);

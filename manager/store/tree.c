@@ -10,7 +10,6 @@
 
 #include "base/mem.h"
 
-#define CACHE_LINE 64
 #define WALK_AHEAD 4 /* entries by which an iteration prefetches objects */
 
 /* ---- Nodes ---- */
@@ -34,8 +33,7 @@ static struct tree *child_fetch(const struct tree *t, unsigned i)
 {
 	struct tree *child = tree_children(t)[i];
 
-	for (size_t at = 0; at < tree_node_bytes(true, TREE_WIDTH); at += CACHE_LINE)
-		__builtin_prefetch((const char *)child + at);
+	bytes_prefetch(child, TREE_LEAF_BYTES);
 	return child;
 }
 
@@ -137,11 +135,14 @@ static void entry_unref(const struct object *o)
 uint64_t tree_text_rank(const char *text)
 {
 	uint64_t rank = 0;
-	int left = 8;
 
-	for (; left > 0 && *text; left--)
-		rank = rank << 8 | (unsigned char)*text++;
-	return left == 8 ? 0 : rank << 8 * left;
+#pragma GCC unroll 8
+	for (unsigned i = 0; i < sizeof rank; i++) {
+		if (!text[i])
+			break;
+		rank |= (uint64_t)(unsigned char)text[i] << (56 - 8 * i);
+	}
+	return rank;
 }
 
 /* Compares an entry with a key. The result is that of a tree_match. */
@@ -163,6 +164,13 @@ static inline struct tree_place tree_search(const struct tree *t, const struct t
 	struct tree_place place = {0};
 	unsigned end = t->n;
 
+	if (key->ranked) {
+		place.before = tree_ranks_below(t, key->rank);
+		if (place.before == end || t->entries[place.before].rank != key->rank)
+			return place;
+		if (place.before + 1 == end || t->entries[place.before + 1].rank != key->rank)
+			end = place.before + 1;
+	}
 	while (place.before < end) {
 		unsigned middle = (place.before + end) / 2;
 		int side = entry_side(&t->entries[middle], key);

@@ -1,5 +1,5 @@
 /*
- * The layout of the tree's nodes. It is private to tree.c and its test.
+ * The layout of the tree's nodes. It is private to tree*.c and their test.
  */
 #pragma once
 
@@ -34,4 +34,26 @@ struct tree {
 static inline struct tree **tree_children(const struct tree *t)
 {
 	return (struct tree **)(uintptr_t)(t->entries + TREE_WIDTH);
+}
+
+#define TREE_LEAF_BYTES (sizeof(struct tree) + TREE_WIDTH * sizeof(struct tree_entry))
+#define CACHE_LINE 64
+
+/* Starts loading `n` bytes into the cache. They need not be valid memory. */
+static inline void bytes_prefetch(const void *p, size_t n)
+{
+#pragma GCC unroll 16
+	for (size_t at = 0; at < n; at += CACHE_LINE)
+		__builtin_prefetch((const void *)((uintptr_t)p + at));
+}
+
+/* Counts the entries with a lower rank. No jump depends on the ranks, as none could be predicted.
+ */
+static inline unsigned tree_ranks_below(const struct tree *t, uint64_t rank)
+{
+	unsigned at = 0, n = t->n;
+
+	for (unsigned half; (half = n / 2) > 0; n -= half)
+		at = t->entries[at + half].rank < rank ? at + half : at;
+	return at + (n && t->entries[at].rank < rank);
 }
