@@ -319,6 +319,13 @@ int tls_handshake(struct tls *t)
 	return SSL_get_error(t->io.ssl, rc) == SSL_ERROR_WANT_READ ? 0 : tls_error(t);
 }
 
+/* SSL_get_error() needs an empty error queue. Checking it is much cheaper than clearing it. */
+static void errors_clear(void)
+{
+	if (ERR_peek_error())
+		ERR_clear_error();
+}
+
 ssize_t tls_read(struct tls *t, void *p, size_t n)
 {
 	size_t got;
@@ -326,7 +333,7 @@ ssize_t tls_read(struct tls *t, void *p, size_t n)
 
 	if (t->io.in_left == 0 && !SSL_has_pending(t->io.ssl))
 		return 0; /* OpenSSL would allocate a buffer to find that out */
-	ERR_clear_error();
+	errors_clear();
 	rc = SSL_read_ex(t->io.ssl, p, n, &got);
 	if (rc == 1)
 		return (ssize_t)got;
@@ -342,7 +349,7 @@ int tls_write(struct tls *t, const void *p, size_t n)
 {
 	if (n > TLS_WRITE_MAX)
 		return -EMSGSIZE;
-	ERR_clear_error();
+	errors_clear();
 	return tls_transport_write(&t->io, p, n) == 0 ? 0 : tls_error(t);
 }
 

@@ -10,6 +10,7 @@
 #include "base/limits/swarm/report.h"
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
+#include "base/table/table_packed.h"
 #include "model/problem/reason.h"
 #include "manager/control/control.h"
 #include "manager/rules/cluster/node_cert.h"
@@ -21,6 +22,7 @@
 #define NODE_IS_LOST "heartbeat failure"
 #define NODE_IS_DEFERRED \
 	"; many nodes were lost at once, so its tasks are replaced later, or when you drain it"
+#define STATUS_BYTES_USUAL 250
 
 /*
  * Returns true if the report is newer than the stored status. States only advance, and reports of
@@ -40,16 +42,17 @@ static bool report_is_news(const struct task *t, const struct task_status *s)
 	       !table_equal(&task_status_table, s, &t->status);
 }
 
-/* Copies a status. Of one that is too large, it keeps only what controllers act on. */
-static void status_take(struct task_status *to, const struct task_status *reported)
+static bool status_fits(const struct task_status *s)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_TASK_STATUS);
 
-	table_done(&task_status_table, to);
-	if (tlv_write(&task_status_table, reported, &bytes) == 0) {
-		table_copy(&task_status_table, to, reported);
-		return;
-	}
+	(void)buf_reserve(&bytes, STATUS_BYTES_USUAL);
+	return tlv_write(&task_status_table, s, &bytes) == 0;
+}
+
+/* Copies only what controllers act on, of a status that is too large. */
+static void status_shorten(struct task_status *to, const struct task_status *reported)
+{
 	*to = (struct task_status){
 		.timestamp = reported->timestamp,
 		.state = reported->state,
@@ -78,13 +81,48 @@ static bool is_interrupted(const struct task *t)
 	       strcmp(str_or_empty(t->status.reason), REASON_HOST_RESTART) == 0;
 }
 
+/* Returns a deep copy with one reference. It is packed if possible, and must not be modified. */
+static struct object *task_copy(const struct task *t)
+{
+	struct object *o = table_dup_packed(&task_table, t);
+
+	if (!o)
+		return object_clone(&t->o);
+	o->refs = 1;
+	o->packed = true;
+	return o;
+}
+
+static void task_status_store(struct control *c, const struct task *old,
+			      const struct task_status *reported)
+{
+	struct task_status shortened = {0};
+	struct task t = *old; /* shallow copy */
+
+	if (old->evicted) {
+		t.evicted = false; /* keep the enforcer's REJECTED status */
+	} else {
+		t.status = *reported;
+		if (!status_fits(reported)) {
+			status_shorten(&shortened, reported);
+			t.status = shortened;
+		}
+		if (task_state_final(t.status.state))
+			t.ended = c->now_ns;
+		t.displaced |= is_interrupted(&t);
+		if (t.status.downloading)
+			t.not_before = MAX_OF(t.not_before, c->now_ns);
+	}
+	changes_update(c->out, &old->o, task_copy(&t), c->now_ns);
+	table_done(&task_status_table, &shortened);
+}
+
 int control_task_status(struct control *c, const struct control_request *r, struct err *e)
 {
 	if (!r->id || !store_node(c->view, r->id))
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
 	LIST_EACH (report, &r->reports) {
 		const struct task *old = store_task(c->view, report->task);
-		struct task *t;
 
 		/* An agent may only report on its own tasks. */
 		if (!old || !old->node || strcmp(old->node, r->id) != 0 ||
@@ -98,18 +136,7 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 			changes_delete(c->out, &old->o);
 			continue;
 		}
-		t = object_clone(&old->o);
-		if (old->evicted) {
-			t->evicted = false; /* keep the enforcer's REJECTED status */
-		} else {
-			status_take(&t->status, &report->status);
-			if (task_state_final(t->status.state))
-				t->ended = c->now_ns;
-			t->displaced |= is_interrupted(t);
-			if (t->status.downloading)
-				t->not_before = MAX_OF(t->not_before, c->now_ns);
-		}
-		changes_update(c->out, &old->o, &t->o, c->now_ns);
+		task_status_store(c, old, &report->status);
 	}
 	return 0;
 }

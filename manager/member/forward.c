@@ -17,6 +17,7 @@
 
 #define FORWARD_REDIAL_MAX_MS 400
 #define FORWARD_IN_MAX 20000 /* pending requests per follower */
+#define REQUEST_BYTES_USUAL 1000
 
 enum forward_frame { FORWARD_REQUEST = 1, FORWARD_RESPONSE = 2 }; /* see also enum forward_note */
 
@@ -268,6 +269,7 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 	if (HASH_COUNT(f->sent) >= LIMIT_PROPOSALS)
 		return err_set(e, -EAGAIN,
 			       "too many requests are waiting for the leader: try again");
+	(void)buf_reserve(&bytes, REQUEST_BYTES_USUAL);
 	if (forward_request_write(id, r, &bytes) < 0)
 		return err_set(
 			e, -EMSGSIZE,
