@@ -94,11 +94,11 @@ void dispatcher_send(struct dispatcher *d, const char *node, struct frame *f)
 static void session_detach(struct session *s)
 {
 	session_unqueue(s);
-	session_pace_clear(s);
+	session_pace_detach(s);
 	session_reports_drop(s);
 	HASH_DEL(s->dispatcher->sessions, s);
 	liveness_disconnected(s->dispatcher->liveness, s->node);
-	names_clear(&s->dirty);
+	idset_done(&s->dirty);
 	names_clear(&s->secrets);
 	names_clear(&s->keys_dirty);
 	session_proxy_clear(s);

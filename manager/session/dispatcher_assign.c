@@ -19,6 +19,7 @@
 #include "model/wire/service_policy.h"
 
 #define ASSIGN_BYTES (1u << 20) /* approximate size of one assignment frame */
+#define ASSIGN_BYTES_USUAL 2000 /* a few tasks with their templates */
 
 void names_add(struct name **set, const char *text)
 {
@@ -85,7 +86,7 @@ void session_task_changed(struct dispatcher *d, const struct task *old, const st
 		s->due |= DUE_PRUNE;
 	if (!concerns)
 		return;
-	names_add(&s->dirty, latest->o.id);
+	(void)idset_add(&s->dirty, latest->o.id);
 	session_pace(s);
 }
 
@@ -107,7 +108,7 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 		if (!s || !task_is_for(t, s->node))
 			continue;
 		s->due |= DUE_TEMPLATES;
-		names_add(&s->dirty, t->o.id);
+		(void)idset_add(&s->dirty, t->o.id);
 		session_pace(s);
 	}
 }
@@ -129,7 +130,7 @@ void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 		s = task_is_over(t) ? NULL : session_find_open(d, t->node);
 		if (!s || !task_is_for(t, s->node))
 			continue;
-		names_add(&s->dirty, t->o.id);
+		(void)idset_add(&s->dirty, t->o.id);
 		session_pace(s);
 	}
 }
@@ -153,7 +154,7 @@ struct assign {
 	const struct store *store;
 	struct session_assign message; /* the remaining fields */
 	struct buf bytes;
-	struct name *sent; /* templates and networks already in this message */
+	struct idset sent; /* templates and networks already in this message */
 };
 
 static void assign_add(struct assign *a, const struct session_assign *part)
@@ -175,7 +176,7 @@ static void assign_send(struct assign *a, bool more)
 	buf_done(&a->bytes);
 	strs_done(&a->message.gone_tasks);
 	strs_done(&a->message.gone_networks);
-	names_clear(&a->sent);
+	idset_done(&a->sent);
 }
 
 static struct session_net *session_net_get(struct session *s, const char *id)
@@ -195,10 +196,9 @@ static void assign_network(struct assign *a, const char *id)
 {
 	const struct network *network = store_network(a->store, id);
 
-	if (!network || names_has(a->sent, id))
+	if (!network || !idset_add(&a->sent, id))
 		return;
 	(void)session_net_get(a->session, id);
-	names_add(&a->sent, id);
 	assign_add(a,
 		   &(struct session_assign){.networks = {(struct network *)(uintptr_t)network, 1}});
 }
@@ -207,9 +207,8 @@ static void assign_template(struct assign *a, const struct task *t)
 {
 	struct template tpl;
 
-	if (!service_template_borrow(a->store, t, &tpl) || names_has(a->sent, tpl.o.id))
+	if (!service_template_borrow(a->store, t, &tpl) || !idset_add(&a->sent, tpl.o.id))
 		return;
-	names_add(&a->sent, tpl.o.id);
 	tpl.pins_on_request = true;
 	assign_add(a, &(struct session_assign){.templates = {&tpl, 1}});
 }
@@ -375,17 +374,16 @@ static void complete_fill(struct assign *a)
 static void incremental_fill(struct assign *a)
 {
 	struct session *s = a->session;
-	struct name *n, *next;
 
 	a->message.applies_to = s->version;
-	HASH_ITER (hh, s->dirty, n, next) {
-		const struct task *t = store_task(a->store, n->text);
+	IDSET_EACH (entry, &s->dirty) {
+		const struct task *t = store_task(a->store, entry->id);
 
 		session_measure_task_changed(s, t);
 		if (task_is_for(t, s->node))
 			assign_task(a, t);
 		else
-			strs_add(&a->message.gone_tasks, n->text);
+			strs_add(&a->message.gone_tasks, entry->id);
 	}
 }
 
@@ -395,6 +393,7 @@ static void assignments_send(struct session *s)
 			   .store = manager_store(s->dispatcher->manager),
 			   .bytes = BUF_INIT(LIMIT_FRAME)};
 
+	(void)buf_reserve(&a.bytes, ASSIGN_BYTES_USUAL);
 	a.message.results_in = store_version(a.store);
 	a.message.confirmed = s->confirm.done;
 	a.message.sender = s->dispatcher->origin.id;
@@ -412,7 +411,7 @@ static void assignments_send(struct session *s)
 	session_pace_clear(s);
 	/* the session may have fewer tables to confirm now */
 	draining_progress(s->dispatcher->draining);
-	names_clear(&s->dirty);
+	idset_done(&s->dirty);
 }
 
 static void peers_send(void *arg, struct frame *f)
@@ -483,7 +482,7 @@ void session_flush(struct session *s)
 	session_keys_send(s);
 	if (s->due & DUE_COMPLETE)
 		s->due |= DUE_MEASURE;
-	if ((s->due & (DUE_COMPLETE | DUE_REGISTRATIONS)) || s->dirty)
+	if ((s->due & (DUE_COMPLETE | DUE_REGISTRATIONS)) || idset_count(&s->dirty))
 		assignments_send(s);
 	if (s->due & DUE_MEASURE)
 		session_measure_send(s);

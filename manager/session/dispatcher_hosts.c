@@ -33,9 +33,11 @@ void session_host_poll(struct session *s, uint64_t now, bool alert)
 	if (s->state != SESSION_STATE_OPEN || !s->seeks ||
 	    (!s->silent_from_ms && !alert && (s->serial + d->host_polls) % POLLS_PER_ROUND != 0))
 		return;
-	ms = now - s->last_beat_ms;
-	if (ms >= LIVENESS_SUSPECT_MS) /* otherwise the system call is unnecessary */
+	ms = now - MAX_OF(s->last_beat_ms, s->host_heard_ms);
+	if (ms >= LIVENESS_SUSPECT_MS) { /* otherwise the system call is unnecessary */
 		ms = stream_silence_ms(s->stream);
+		s->host_heard_ms = now - MIN_OF(ms, now);
+	}
 	if (ms < LIVENESS_SUSPECT_MS) {
 		s->silent_from_ms = 0;
 	} else if (!s->silent_from_ms) {

@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include <uthash.h>
 #include <utlist.h>
 
+#include "base/hash.h"
 #include "base/limits/swarm/dispatcher.h"
 #include "manager/netmap/netmap.h"
 #include "manager/session/dispatcher.h"
@@ -16,6 +16,7 @@
 #include "manager/liveness/liveness.h"
 #include "manager/liveness/overload.h"
 #include "manager/liveness/stall.h"
+#include "manager/store/idset.h"
 #include "model/swarm/task_spec.h"
 
 struct service;
@@ -113,8 +114,9 @@ struct dispatcher_origin {
 
 /* Private to dispatcher_pace.c. */
 struct assign_pace {
-	struct session *waiting;
-	uint64_t spent; /* what the token bucket lacks */
+	size_t waiting;       /* sessions in ASSIGN_WAITS */
+	struct session *next; /* where the round continues; NULL for the first session */
+	uint64_t spent;       /* what the token bucket lacks */
 	uint64_t refilled_ms;
 	unsigned idle_ticks; /* since a task last changed */
 	struct world_timer timer;
@@ -156,15 +158,15 @@ struct session {
 	uint64_t serial;  /* unique among all sessions */
 	uint64_t version; /* store version of the last assignments sent */
 	uint64_t last_beat_ms;
+	uint64_t host_heard_ms;  /* when its host last responded, as of the last check */
 	uint64_t silent_from_ms; /* when its host was first found silent; 0 if it responds */
 	uint32_t feature_level;  /* of its agent */
 	bool seeks;              /* see struct session_open */
 	bool balances;           /* its agent has FEATURE_NETWORKING */
 	uint64_t last_tables_ms; /* when network tables were last sent; 0 if never */
 	bool keeps_up;           /* it has confirmed all tables sent to it */
-	struct name *dirty;      /* tasks that have changed */
+	struct idset dirty;      /* tasks that have changed */
 	enum assign_state assign;
-	struct session *pace_prev, *pace_next;
 	bool measures;            /* it is currently asked to measure at least one task */
 	uint64_t usage_due_ms;    /* when to request its next usage report */
 	bool usage_requested;     /* that report is outstanding */
@@ -321,6 +323,8 @@ void reports_clear(struct dispatcher *d);
 void session_pace(struct session *s);
 /* Call when the session's assignments have been sent, or it has ended. */
 void session_pace_clear(struct session *s);
+/* Call before the session is removed from the dispatcher. */
+void session_pace_detach(struct session *s);
 /* Prepares the queue of sessions to flush (dispatcher_flush.c). */
 void dispatcher_flush_init(struct dispatcher *d);
 /* Schedules a flush of the session, subject to pacing. */

@@ -97,11 +97,12 @@ void session_keys_send(struct session *s)
 {
 	const struct store *store = manager_store(s->dispatcher->manager);
 	const struct cluster *c = store_cluster(store);
-	struct session_keys m = {.version = store_version(store),
-				 .epoch = end_of(store_node(store, s->node)) ? epoch_of(c) : 0};
+	struct session_keys m = {.version = store_version(store), .epoch = epoch_of(c)};
 	const struct node *n;
 	struct store_walk w;
 
+	if (m.epoch && !end_of(store_node(store, s->node)))
+		m.epoch = 0;
 	m.anew = m.epoch != s->keys_epoch || (m.epoch && (s->due & DUE_KEYS));
 	s->due &= ~(unsigned)DUE_KEYS;
 	if (!c || (!m.anew && !(m.epoch && s->keys_dirty)))

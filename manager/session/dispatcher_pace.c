@@ -3,8 +3,12 @@
  *
  * A message costs both ends a system call, a TLS record and a packet, however few tasks it has, and
  * the agent responds to each with a message of statuses. Messages are therefore paid for from a
- * token bucket. While it is empty, sessions wait in FIFO order and collect further changes. They
- * are all released once the changes stop, since waiting would then save nothing.
+ * token bucket. While it is empty, sessions wait and collect further changes. They are all released
+ * once the changes stop, since waiting would then save nothing.
+ *
+ * Waiting sessions are released round-robin, so each gets its messages at regular intervals. These
+ * are shorter than the default heartbeat period, and the agent then sends no heartbeats. In FIFO
+ * order the intervals would vary, and each long one would cost a heartbeat and its response.
  */
 #include "base/limits/swarm/dispatcher.h"
 #include "base/mem.h"
@@ -37,9 +41,27 @@ static bool token_take(struct dispatcher *d)
 
 void session_pace_clear(struct session *s)
 {
-	if (s->assign == ASSIGN_WAITS)
-		DL_DELETE2(s->dispatcher->pace.waiting, s, pace_prev, pace_next);
+	s->dispatcher->pace.waiting -= s->assign == ASSIGN_WAITS;
 	s->assign = ASSIGN_NONE;
+}
+
+void session_pace_detach(struct session *s)
+{
+	session_pace_clear(s);
+	if (s->dispatcher->pace.next == s)
+		s->dispatcher->pace.next = s->hh.next;
+}
+
+/* Returns the waiting session whose turn it is. There must be one. */
+static struct session *waiting_next(struct dispatcher *d)
+{
+	struct session *s;
+
+	do {
+		s = d->pace.next ? d->pace.next : d->sessions;
+		d->pace.next = s->hh.next;
+	} while (s->assign != ASSIGN_WAITS);
+	return s;
 }
 
 static void session_release(struct session *s)
@@ -57,7 +79,7 @@ static void pace_fire(struct world_timer *t)
 
 	tokens_refill(d);
 	while (p->waiting && (idle || token_take(d)))
-		session_release(p->waiting);
+		session_release(waiting_next(d));
 	if (p->waiting)
 		world_timer_start(manager_world(d->manager), t, PACE_TICK_MS);
 }
@@ -80,5 +102,5 @@ void session_pace(struct session *s)
 		world_timer_start(manager_world(d->manager), &p->timer, PACE_TICK_MS);
 	}
 	s->assign = ASSIGN_WAITS;
-	DL_APPEND2(p->waiting, s, pace_prev, pace_next);
+	p->waiting++;
 }

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "base/hash.h" /* it must configure uthash before any other header includes that */
+
 #include "agent/session/manager_probe.h"
 #include "agent/worker/worker_impl.h"
 #include "base/crypt/secret_memory.h"

@@ -78,6 +78,44 @@ static void many_sessions_raise_the_rate(void **state)
 	rig_stop();
 }
 
+/* An agent sends a heartbeat only after a period without messages. */
+static void paced_sessions_get_a_message_in_each_heartbeat_period(void **state)
+{
+	enum { NODES = 2500, TICK_MS = 20, PER_TICK = 25, HEARTBEAT_MS = 5000 };
+	static unsigned frames[NODES], last_ms[NODES];
+	static const unsigned strides[] = {1, NODES - 1, 7, 1013};
+
+	swarm_start(NODES);
+	flood(2, NODES); /* uses up the burst */
+	for (unsigned ms = 0; ms < 4 * HEARTBEAT_MS; ms += TICK_MS) {
+		/* Each node gets a task every two seconds, in an order that varies. */
+		for (unsigned k = 0; k < PER_TICK; k++, n_tasks++)
+			(void)plain_task_make(n_tasks,
+					      n_tasks * strides[n_tasks / NODES % 4] % NODES);
+		commit();
+		turns(TICK_MS);
+		for (unsigned i = 0; i < NODES; i++) {
+			if (frames[i] != agents[i].assign_frames)
+				last_ms[i] = ms;
+			frames[i] = agents[i].assign_frames;
+			if (ms > 2 * HEARTBEAT_MS && ms - last_ms[i] >= HEARTBEAT_MS)
+				fail_msg("node %u got nothing from %u to %u ms", i, last_ms[i], ms);
+		}
+	}
+	rig_stop();
+}
+
+static void the_session_whose_turn_is_next_may_end(void **state)
+{
+	swarm_start(100);
+	flood(300, 5);
+	for (unsigned i = 0; i < n_agents - 1; i++)
+		agent_close(i);
+	turns(1000);
+	assert_int_equal(agents[n_agents - 1].tasks, n_tasks / n_agents);
+	rig_stop();
+}
+
 static void a_waiting_session_may_end(void **state)
 {
 	swarm_start(100);
@@ -285,6 +323,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_flood_of_tasks_is_sent_in_batches),
 		TEST(many_sessions_raise_the_rate),
+		TEST(paced_sessions_get_a_message_in_each_heartbeat_period),
+		TEST(the_session_whose_turn_is_next_may_end),
 		TEST(a_waiting_session_may_end),
 		TEST(statuses_wait_for_the_window),
 		TEST(an_ended_session_takes_its_waiting_statuses_along),
