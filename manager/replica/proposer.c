@@ -49,6 +49,7 @@ struct proposer {
 	bool running; /* proposer_run() or on_proposed() is on the stack */
 	bool again;   /* proposer_run() was called while it was running */
 	bool step_due;
+	bool stepping; /* the last step made changes, and has kept no write out of its entry */
 	unsigned since_step;
 	uint64_t term;
 	uint64_t last_version;
@@ -331,10 +332,10 @@ static void build_writes(struct proposer *p)
 				build_defer(p);
 			return;
 		}
-		if (w->alone && before > 0)
+		if ((w->alone && before > 0) || !build_write(p, w)) {
+			p->stepping = false;
 			return;
-		if (!build_write(p, w))
-			return;
+		}
 		work += MAX_OF(p->proposal.changes - before, 1u);
 		/*
 		 * `w` may have been freed by now. If it joined the entry, it is the last in `sent`.
@@ -361,7 +362,7 @@ static void build_steps(struct proposer *p)
 		proposal_rewind(p, len, changes);
 		p->step_due = changes > 0;
 	}
-	p->steps_in_flight = prop->changes > changes;
+	p->stepping = p->steps_in_flight = prop->changes > changes;
 	world_timer_stop(p->world, &p->step_timer);
 	if (delay_ms > 0)
 		world_timer_start(p->world, &p->step_timer, delay_ms);
@@ -509,6 +510,18 @@ static void entry_propose(struct proposer *p, enum entry_kind what)
 	buf_reset(&p->proposal.bytes); /* the Raft node has made a copy */
 }
 
+/*
+ * Client writes go first, but must not starve the controllers. Other writes, such as the statuses
+ * of tasks, share each entry with busy controllers, which halves the number of entries.
+ */
+static bool steps_go_first(struct proposer *p)
+{
+	const struct proposer_write *w = p->waiting.next;
+
+	return p->step_due && (++p->since_step >= STEP_SHARE ||
+			       (p->stepping && w != &p->waiting && !w->client && !w->alone));
+}
+
 static void entry_build_and_propose(struct proposer *p)
 {
 	struct proposal *prop = &p->proposal;
@@ -519,8 +532,7 @@ static void entry_build_and_propose(struct proposer *p)
 	prop->last = false;
 	prop->view = p->ops.open ? p->ops.open(p->ops.arg, prop) : NULL;
 	p->steps_in_flight = false;
-	/* Client writes go first, but must not starve the controllers. */
-	steps_first = p->step_due && ++p->since_step >= STEP_SHARE;
+	steps_first = steps_go_first(p);
 	if (steps_first)
 		build_steps(p);
 	build_writes(p);

@@ -514,6 +514,65 @@ static void a_new_leader_gets_ready_in_pieces(void **state)
 	assert_int_equal(reader.status, 0);
 }
 
+static unsigned steps_left;
+
+static uint64_t step_busy(void *arg, struct proposal *p, uint64_t term)
+{
+	static const char bytes[1000];
+
+	if (steps_left > 0) {
+		steps_left--;
+		(void)buf_add(&p->bytes, bytes, sizeof bytes);
+		p->changes++;
+	}
+	return 0;
+}
+
+static int setup_with_steps(void **state)
+{
+	struct err e = ERR_INIT;
+
+	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-proposer-XXXXXX");
+	if (!mkdtemp(dir))
+		return -1;
+	rig_init(&rig, dir);
+	steps_left = 0;
+	rig.step = step_busy;
+	if (rig_start(&rig, 0, true, &e) < 0)
+		return -1;
+	return rig_until(&rig, rig_has_leader, TEST_DEADLINE_MS) ? 0 : -1;
+}
+
+/* Writes while the controllers are busy. Returns the bytes of the entry that has the write. */
+static size_t entry_bytes_beside_steps(size_t len, bool client)
+{
+	struct note note;
+
+	answered = 0;
+	steps_left = 5;
+	proposer_wake(proposer());
+	note_write_as(&note, len, client);
+	wait_for(1);
+	assert_int_equal(note.status, 0);
+	assert_true(steps_left > 0); /* it has not waited for the controllers to finish */
+	return rig.nodes[0].state.len - (note.version - 1) * 1000;
+}
+
+static void a_write_without_a_client_shares_an_entry_with_busy_controllers(void **state)
+{
+	assert_int_equal(entry_bytes_beside_steps(8, false), 1008);
+}
+
+static void the_write_of_a_client_goes_before_busy_controllers(void **state)
+{
+	assert_int_equal(entry_bytes_beside_steps(8, true), 8);
+}
+
+static void busy_controllers_do_not_starve_a_write_that_fills_an_entry(void **state)
+{
+	assert_int_equal(entry_bytes_beside_steps(LIMIT_ENTRY - 500, false), LIMIT_ENTRY - 500);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -541,6 +600,14 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(one_iteration_builds_a_limited_number_of_writes,
 						setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_write_without_a_client_shares_an_entry_with_busy_controllers,
+			setup_with_steps, teardown),
+		cmocka_unit_test_setup_teardown(the_write_of_a_client_goes_before_busy_controllers,
+						setup_with_steps, teardown),
+		cmocka_unit_test_setup_teardown(
+			busy_controllers_do_not_starve_a_write_that_fills_an_entry,
+			setup_with_steps, teardown),
 		cmocka_unit_test_setup_teardown(readers_share_a_barrier, setup, teardown),
 		cmocka_unit_test_setup_teardown(what_waits_is_answered_when_the_manager_stops,
 						setup, teardown),
