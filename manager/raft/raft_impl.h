@@ -128,6 +128,7 @@ struct node_backlog {
 	uint64_t term, leader; /* the leader that said so, by its Raft ID */
 	char peer[ID_CLUSTER_LEN + 1];
 	uint64_t index, index_term; /* the last of the entries */
+	uint64_t large_index;       /* the latest large entry that was received */
 	struct world_timer timer;
 };
 
@@ -272,6 +273,8 @@ void node_send_empty_append(struct raft_node *n, const struct raft_server *to, u
 /* raft_backlog.c */
 /* Lowers the commit index of a message that commits too much at once, and schedules the rest. */
 void node_backlog_split(struct raft_node *n, const char *peer, struct raft_msg *msg);
+/* Call when entries have been stored. Resumes a backlog that has waited for that. */
+void node_backlog_stored(struct raft_node *n);
 bool node_has_backlog(const struct raft_node *n);
 void node_backlog_stop(struct raft_node *n);
 

@@ -208,6 +208,7 @@ static void io_on_append(struct raft_io_append *put, int status)
 	(void)disk_result(n, status, "appending to the raft log");
 	node_enter(n);
 	req->cb(req, status);
+	node_backlog_stored(n);
 	node_leave(n);
 }
 

@@ -99,12 +99,73 @@ static void a_backlog_triggers_no_snapshot_until_enough_is_applied(void **state)
 	assert_true(stats.snapshot_index >= ENTRIES / 2);
 }
 
+static uint64_t entries_before;
+
+static bool has_all_entries(struct rig *r)
+{
+	return follower->changes == group.nodes[0].changes && raft_node_is_current(follower->raft);
+}
+
+/* Delivers packets outside the loop, so that no timer fires between the arrival and the return. */
+static bool deliver_until_second_entry(void)
+{
+	while (raft_last_index(&follower->raft->raft) < entries_before + 2) {
+		if (!group.first)
+			return false;
+		rig_deliver(&group.idle);
+	}
+	return true;
+}
+
+static void write_ignore(struct proposer_write *w, int status, uint64_t version,
+			 const struct err *e)
+{
+}
+
+/* Writes two entries in a row. Returns how many the follower has applied when it gets the last. */
+static uint64_t applied_on_arrival(size_t len)
+{
+	static const char bytes[ENTRY_BYTES];
+	static struct rig_write writes[2];
+	struct err e = ERR_INIT;
+	uint64_t applied;
+
+	assert_ok(rig_start(&group, 2, false, &e), &e);
+	assert_true(rig_until(&group, has_all_entries, TEST_DEADLINE_MS));
+	group.nodes[1].cut = true;
+	entries_before = raft_last_index(&follower->raft->raft);
+	for (size_t i = 0; i < ARRAY_LEN(writes); i++) {
+		writes[i] = (struct rig_write){.write = {.build = rig_build, .done = write_ignore},
+					       .p = bytes,
+					       .len = len};
+		assert_int_equal(proposer_write(group.nodes[0].proposer, &writes[i].write, NULL),
+				 0);
+	}
+	assert_true(LOOP_WAIT(&group.loop, deliver_until_second_entry(), TEST_DEADLINE_MS));
+	assert_true(raft_node_is_current(follower->raft));
+	applied = follower->changes - ENTRIES;
+	assert_true(LOOP_WAIT(&group.loop, follower->changes == ENTRIES + 2, TEST_DEADLINE_MS));
+	return applied;
+}
+
+static void a_large_entry_is_applied_after_the_next_is_stored(void **state)
+{
+	assert_int_equal(applied_on_arrival(ENTRY_BYTES), 0);
+}
+
+static void a_small_entry_is_applied_at_once(void **state)
+{
+	assert_int_equal(applied_on_arrival(100), 1);
+}
+
 #define BACKLOG_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		BACKLOG_TEST(a_backlog_is_applied_in_slices_without_the_leader),
+		BACKLOG_TEST(a_large_entry_is_applied_after_the_next_is_stored),
+		BACKLOG_TEST(a_small_entry_is_applied_at_once),
 		BACKLOG_TEST(a_node_with_a_backlog_may_close),
 		BACKLOG_TEST(a_backlog_triggers_no_snapshot_until_enough_is_applied),
 	};
