@@ -14,11 +14,12 @@ import time
 from pathlib import Path
 
 import pytest
+from followlib import NEVER, NO_PROXY, compose, served
 from managerlib import all_vote
 from movelib import slow_link
 from repositorylib import LONG_S, Repository, ok, shoal
 from shippedlib import Shipped
-from swarmlib import IMAGE, Refused
+from swarmlib import IMAGE, Connection, Refused
 from waiting import assert_stays, check_latency, wait_for
 
 pytestmark = pytest.mark.timers("shipped-idle=6s,disk-check=200ms,image-backup=100ms")
@@ -65,6 +66,12 @@ def deploy(swarm, stack, files, service, via="m1", **top):
 def sources(swarm, stack, via="m1"):
     mounts = swarm.get(via, f"/services/{stack}_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]
     return [m["Source"] for m in mounts if m["Type"] == "image"]
+
+
+def stack_with(files):
+    """Returns the body of a deployment that mounts files which it does not send."""
+    return {"Files": {"compose.yaml": json.dumps({"services": {"web": {"image": IMAGE, "volumes": [
+        {"type": "image", "source": files.source, "target": "/site"}]}}})}}
 
 
 def root_of(task):
@@ -177,8 +184,7 @@ def test_a_deployment_is_refused_until_a_majority_has_its_files(make_cluster, mo
     monkeypatch.setenv("SHOAL_TEST_TIMERS", "shipped-copies=1s")  # LIMIT_SHIPPED_COPIES_S
     swarm, files = make_cluster(2, 0), Shipped("late", {"index": "one"})
     all_vote(swarm)
-    body = {"Files": {"compose.yaml": json.dumps({"services": {"web": {"image": IMAGE, "volumes": [
-        {"type": "image", "source": files.source, "target": "/site"}]}}})}}
+    body = stack_with(files)
     with pytest.raises(Refused, match="0 of 2 managers have received them, and a majority must"):
         swarm.ask("m1", "PUT", "/stacks/late?resolve-image=never", body)
     assert not swarm.get("m1", "/stacks")
@@ -186,6 +192,29 @@ def test_a_deployment_is_refused_until_a_majority_has_its_files(make_cluster, mo
     wait_for("the deployment", lambda: swarm.ask("m1", "PUT", "/stacks/late?resolve-image=never", body), LONG_S,
              passing=(Refused,))
     assert stored(swarm, "m2", "late") == 1
+
+
+@pytest.mark.slow
+def test_a_commit_waits_for_the_copies_and_a_waiting_deployment_outlasts_no_client_or_daemon(make_cluster, tmp_path):
+    swarm = make_cluster(2, 0, NO_PROXY)
+    all_vote(swarm)
+    leader = swarm.leader()
+    with served(swarm, tmp_path, name="shop") as shop, slow_link(swarm, leader):
+        shop.repository.commit({**compose(1, volumes=["./site:/site:ro"]), "site/large": os.urandom(500_000).hex()})
+        shop.follow(NEVER)
+        assert stored(swarm, "m1", "shop") == stored(swarm, "m2", "shop") == 1
+
+    body = json.dumps(stack_with(Shipped("never", {"index": "one"})))
+    with (contextlib.closing(Connection(swarm.socket(leader), LONG_S)) as gone,
+          contextlib.closing(Connection(swarm.socket(leader), LONG_S)) as waiting):
+        for connection in gone, waiting:
+            connection.request("PUT", "/stacks/never?resolve-image=never", body, {"Content-Type": "application/json"})
+        for _ in range(2):
+            assert_stays("no deployment", lambda: len(swarm.get(leader, "/stacks")) == 1, 1)
+            gone.close()
+        swarm.tool("stop", leader)
+    swarm.tool("start", leader)
+    assert [stack["Name"] for stack in swarm.get(swarm.leader(), "/stacks?consistent=1")] == ["shop"]
 
 
 @pytest.mark.slow
