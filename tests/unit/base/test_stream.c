@@ -242,14 +242,21 @@ static void a_host_is_there_whether_it_takes_a_connection_or_refuses(void **stat
 	rig_done(r);
 }
 
+#define PROBE_MS 20
+
+/* Keeps the loop from running until a probe's timer is overdue. */
+static void wait_for_probe_timeout(void)
+{
+	(void)usleep(2 * PROBE_MS * 1000);
+}
+
 static void a_long_iteration_does_not_make_a_host_absent(void **state)
 {
-	enum { TIMEOUT_MS = 20 };
 	struct rig *r = rig_make(CERT_ROLE_WORKER, NULL);
 	int found = -1;
 
-	assert_non_null(stream_probe(r->client, "127.0.0.1:1", TIMEOUT_MS, presence_note, &found));
-	(void)usleep(2 * TIMEOUT_MS * 1000);
+	assert_non_null(stream_probe(r->client, "127.0.0.1:1", PROBE_MS, presence_note, &found));
+	wait_for_probe_timeout();
 	RIG_UNTIL(r, found >= 0);
 	assert_int_equal(found, STREAM_PRESENT);
 	rig_done(r);
