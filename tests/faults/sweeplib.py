@@ -24,7 +24,7 @@ MAY_LEAVE_FILES = r":(unlink|unlinkat|rmdir):|dir_remove"
 # These libraries and programs report a failure in their own words. confine_calls() has a static libseccomp.
 OWN_WORDS = r":(libsqlite3|libcurl|libseccomp)|^nft:|:confine_calls|:fallocate:disk_init"
 # A command that cannot be executed gives status 400 and exit code 126, whatever the reason.
-MAY_BLAME_REQUEST = r"<init_finish"
+MAY_BLAME_REQUEST = r"[:<]init_(finish|restrict)"
 # After these failures, a success is checked again with a new daemon.
 STORES = r"^shoald:(pwrite|f(data)?sync|rename|io_submit)"
 

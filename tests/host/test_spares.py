@@ -97,6 +97,27 @@ def prepare(daemon):
     return shim, netns
 
 
+def assert_same_isolation(daemon, name):
+    """Starts the container without spares and with them."""
+    def describe():
+        daemon.docker("start", name)
+        pid = state(daemon, name)["Pid"]
+        found = isolation_of(pid), parent_of(parent_of(pid))
+        daemon.docker("kill", name)
+        return found
+
+    describe()  # An overlay shows other options when it is mounted for the first time.
+    daemon.stop()
+    daemon.start()
+    without, _ = describe()
+    assert not spare_shims(daemon)
+    spare, _ = prepare(daemon)
+    found, grandparent = describe()
+    assert grandparent == spare
+    for key, value in without.items():
+        assert found[key] == value, key
+
+
 def test_a_container_takes_the_spares(daemon, name):
     spare, netns = prepare(daemon)
     container = daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "600")
@@ -135,27 +156,23 @@ def test_spares_do_not_change_the_container(daemon, options):
     "-v {0}/file:/file:ro", "-v {0}/file:/file:rshared", "-v {0}:/shared:rslave"]),
     pytest.param(AUTO, marks=[SUPPORTED, pytest.mark.slow])])
 def test_spares_do_not_change_the_isolation(daemon, name, tmp_path, options):
-    def describe():
-        daemon.docker("start", name)
-        pid = state(daemon, name)["Pid"]
-        found = isolation_of(pid), parent_of(parent_of(pid))
-        daemon.docker("kill", name)
-        return found
-
     with tmpfs(tmp_path / "source") as source:
         subprocess.run(["mount", "--make-shared", source], check=True)
         (source / "file").touch()
         daemon.docker("create", "--name", name, *options.format(source).split(), IMAGE, "sleep", "600")
-        describe()  # An overlay shows other options when it is mounted for the first time.
+        assert_same_isolation(daemon, name)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not Path("/sys/fs/cgroup/unified/cgroup.procs").exists(), reason="needs a hybrid cgroup layout")
+def test_spares_do_not_change_the_isolation_with_cgroup_v2(tmp_path):
+    with own_daemon(tmp_path) as daemon:
         daemon.stop()
+        daemon.wrapper = ["unshare", "--mount", "sh", "-c",
+                          'mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup && exec "$@"', "sh"]
         daemon.start()
-        without, _ = describe()
-        assert not spare_shims(daemon)
-        spare, _ = prepare(daemon)
-        found, grandparent = describe()
-    assert grandparent == spare
-    for key, value in without.items():
-        assert found[key] == value, key
+        daemon.docker("create", "--name", "subject", IMAGE, "sleep", "600")
+        assert_same_isolation(daemon, "subject")
 
 
 @pytest.mark.slow
