@@ -81,8 +81,8 @@ static void quorum_poll(uv_timer_t *timer)
 		(void)err_set(
 			&e, -ETIMEDOUT,
 			"cannot ship the files: %zu of %zu managers have received them, and a "
-			"majority must; check the managers' free space and connections with "
-			"`shoal status`, and deploy again",
+			"majority must; the others keep downloading them, so check their free "
+			"space and connections with `shoal status`, and deploy again",
 			copies, voters.n);
 	} else if (scarce.n) {
 		sharing_originals_query(&w->query, &scarce);

@@ -135,7 +135,7 @@ bool restic_report_trace_add(struct restic_report *r, const char *line)
 	const char *tab = strrchr(line, '\t');
 
 	if (!tab || !(str_has_prefix(line, "logger/") || str_has_prefix(line, "rest/")))
-		return str_same(line, "debug enabled");
+		return str_same(line, "debug enabled") || str_has_prefix(line, "body not drained");
 	r->lock_saved |= str_has_prefix(tab, "\tSave(<lock/");
 	r->locks_unseen |= r->locks_pending && str_same(tab, "\t  list err <nil>");
 	if (str_same(tab, "\tList(lock)"))
