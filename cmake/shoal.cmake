@@ -109,7 +109,7 @@ set(SHOAL_SMALL_MODULES builder node
 	agent/proxy agent/share agent/tool agent/volume
 	agent/container/exec agent/container/files agent/container/logs
 	"agent/container/container_(connect|freeze|lease|orphan|pause|restore|sockets|update|userns)"
-	"agent/container/spec/(cdi|device)"
+	"agent/container/spec/(cdi|device)" agent/container/mounts/container_view
 	agent/network/endpoint agent/network/local agent/network/state agent/network/trace
 	"agent/network/network_(load|reconcile|rules)"
 	"agent/network/overlay/(encryption|keyring|mesh|policy|proxy|tunnel|overlay_(check|devices|mtu|reach))"
@@ -117,9 +117,9 @@ set(SHOAL_SMALL_MODULES builder node
 	api/backup api/build api/compose_reader api/host api/images api/metrics api/registries api/stack api/ui
 	"api/access/(certificates|oidc|people|server_cert|sso|tokens)" "api/audit/(list|stream)"
 	"api/cluster/(backup|encryption|impact|log_search|nodes|plan|proxy|service_history|service_logs)"
-	"api/cluster/(slots|swarm|task_exec|task_forward)"
+	"api/cluster/(slots|swarm|task_exec|task_forward)" "api/container/containers_(attach|stats)"
 	base/crypt base/disks base/filesync base/grpc base/libcurl base/nss base/tar base/template base/time
-	"base/http/http_(client|hijack|tunnel)"
+	"base/http/http_(client|hijack|listen|tunnel)"
 	"main/daemon_(defaults|docker|flags|options|root|tls)"
 	manager/acme manager/ca manager/data manager/impact manager/inventory manager/join manager/plan
 	manager/problems manager/quota manager/rebuild manager/revive manager/share
@@ -127,11 +127,14 @@ set(SHOAL_SMALL_MODULES builder node
 	"manager/control/control_(canary|cluster|dns|encryption|follow|image|netpolicy|network|node|oidc)"
 	"manager/control/control_(person|protection|proxy|quota|recovery|repository|route|run|secret)"
 	"manager/control/control_(stack|sticky|token|volume|volumes)"
-	"manager/controller/(autoscale|cron|rebalance|relocation|restart_drain|update_canary|volumes)"
-	manager/member/encryption "manager/raft/(raft_disk_check|raft_disk_read|rollback_detect)"
+	"manager/controller/(autoscale|cron|depends|job|rebalance|relocation|restart_drain|sticky|volumes)"
+	"manager/controller/(scheduler_(partners|sticky|writers)|update_(canary|pause))"
+	"manager/controller/allocator/allocator_(ingress|network)" manager/replica/membership
+	manager/member/encryption "manager/raft/(raft_change|raft_disk_check|raft_disk_read|raft_snapshot|rollback_detect)"
 	"manager/rules/(commit_inputs|dns|encryption_state|forget_plan|image_backups|maintenance|oidc)"
-	"manager/rules/(proxy_routes|service_follow|slot|stack|volume)"
-	"manager/session/(dispatcher_(measure|proxy|volumes)|sharing)"
+	"manager/rules/(proxy_routes|service_(depends|follow|images|sticky|targets)|slot|stack|volume)"
+	"manager/session/(dispatcher_(cert|measure|proxy|trust|volumes)|pinning|sharing|usage)"
+	model/service/placeholder model/service/verdict "runtime/container/cgroup/cgroup_(extra|stats)"
 	model/buildkit model/compose model/oidc model/problem model/proxy
 	"model/swarm/(follow_settings|grant|restic_snapshot|snapshot_retention|trust)"
 	"model/value/(autoscale|backup_labels|cron|exposition|generic|git_remote|identity|log_options)"
