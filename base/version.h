@@ -2,7 +2,7 @@
  * The version of this build, which deploy/version derives from the commit.
  *
  * The programs link a generated file that defines these strings, so a commit recompiles only that
- * file. The macro SHOAL_VERSION is the release alone, such as "0.3.0". It is for text that must not
+ * file. The macro SHOAL_VERSION is the release alone, such as "0.4.0". It is for text that must not
  * change with each commit, such as manual pages, images and HTTP headers.
  */
 #pragma once
