@@ -36,7 +36,7 @@ class Database:
     def __init__(self, target: Any, hosts: Any) -> None:
         sys.path.append(str(TOP / "tests"))
         outside = importlib.import_module("outside")
-        self.api, self.image = hosts.api(), target.image
+        self.api, self.image, self.aging_s = hosts.api(), target.image, 1 if target.brief else 60
         self.api.ask("POST", "/images/create?fromSrc=-&repo=postgres&tag=bench",
                      outside.postgres_archive(hosts.base / "postgres.tar").read_bytes(), "application/x-tar")
         self.set_worker("pause")
@@ -82,6 +82,8 @@ class Database:
         """Returns the longest time for which the ticker stood still during some snapshots."""
         self.set_interval("1s")
         self.wait_updates(1)
+        self.set_interval("24h")
+        self.tps(self.aging_s)  # each write to a cloned file splits an extent, which later snapshots pay for
         ticker = self.api.ask("POST", "/containers/create", {
             "Image": self.image, "Cmd": ["sh", "-c", TICKER], "Tty": True,
             "HostConfig": {"Binds": [f"{self.service}:/data"], "NetworkMode": "none"}})["Id"]
@@ -89,6 +91,7 @@ class Database:
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
             try:
                 self.api.ask("POST", f"/containers/{ticker}/start")
+                self.set_interval("1s")
                 self.wait_updates(SNAPSHOTS)
                 if load.poll() is not None:
                     raise RuntimeError("pgbench ended before the snapshots")
