@@ -10,11 +10,13 @@ import subprocess
 import outside
 import pytest
 from managerlib import set_raft, set_role, snapshot, wait_worker
+from movelib import Slot, describe
 from releases import PREVIOUS_RELEASE
 from repositorylib import Repository
 from swarmlib import BIN, IMAGE, Refused
 from waiting import assert_stays, wait_for
 
+RELEASE_WITHOUT_PATCHING = "e6cdb6cd"
 RELEASE_0_3 = "3c72b06d"
 RELEASE_0_2 = "4b21d13e"
 RELEASE_0_1 = "c94a4e5"
@@ -43,6 +45,20 @@ def restart(swarm, node, web):
 def run_client(swarm, *args, node="m3"):
     """Runs this version's client, by default on the first manager to be upgraded."""
     return swarm.tool("in", node, str(BIN / "shoal"), *args, check=False)
+
+
+def test_a_large_file_moves_to_and_from_a_node_that_cannot_patch_it(make_cluster, tmp_path):
+    install(outside.release_programs(RELEASE_WITHOUT_PATCHING), tmp_path)
+    swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
+    install(BIN, tmp_path)
+    restart(swarm, "m1", swarm.service("m1", "web", 0))
+    slot = Slot(swarm, "m1")
+    (slot.data("m1") / "table").write_bytes(os.urandom(4 << 20))
+    for source, target in ("m1", "w1"), ("w1", "m1"):
+        with slot.stopping(source, target), open(slot.data(source) / "table", "r+b") as file:
+            file.write(os.urandom(100))
+        stale = slot.assert_moved(source, target)
+        assert describe(slot.data(target) / "table") == describe(stale / "table")
 
 
 def test_from_the_previous_release_a_protected_volume_stays_protected(make_cluster, tmp_path):

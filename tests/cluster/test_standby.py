@@ -151,7 +151,8 @@ def test_no_snapshot_is_taken_while_the_standby_is_unreachable(swarm):
 def test_a_full_standby_keeps_its_copy_and_some_free_space(swarm):
     with small_disk(swarm, "w2", 30) as disk:
         slot = replicated(swarm)
-        slot.write_large("w1")
+        (large := slot.volumes("w1") / ".large").write_bytes(os.urandom(32 << 20))
+        large.rename(slot.data("w1") / "large")  # a snapshot of its beginning would fit
         slot.wait("the error is shown", lambda: "No space left" in slot.standby().get("Error", ""))
         assert os.statvfs(disk).f_bavail
         assert sorted(os.listdir(slot.copies("w2")[0])) == ["churn", "log"]
