@@ -21,9 +21,9 @@
 struct extent_cursor {
 	int fd;
 	struct fiemap *map;
-	size_t next; /* in `map` */
-	uint64_t address,
-		end; /* of the position, and the offset at which its extent or hole ends */
+	size_t next;      /* in `map` */
+	uint64_t address; /* of the position */
+	uint64_t end;     /* the offset at which its extent or hole ends */
 };
 
 /* The first query writes the file's dirty pages, which gives them their new blocks. */
@@ -59,11 +59,12 @@ static int cursor_advance(struct extent_cursor *c, uint64_t offset)
 	return 0;
 }
 
-static int range_clone(int from, int to, uint64_t start, uint64_t end)
+/* A range may end within a block only at the file's end. That may have moved, and 0 selects it. */
+static int range_clone(int from, int to, uint64_t start, uint64_t end, uint64_t size)
 {
 	const struct file_clone_range range = {.src_fd = from,
 					       .src_offset = start,
-					       .src_length = end - start,
+					       .src_length = end == size ? 0 : end - start,
 					       .dest_offset = start};
 
 	return start < end && ioctl(to, FICLONERANGE, &range) < 0 ? -errno : 0;
@@ -81,7 +82,7 @@ int extents_clone(int from, int to, uint64_t size, struct cancel *cancel, uint64
 
 	/* Unlike a query, a clone waits for direct I/O that is in flight. */
 	if (rc == 0)
-		rc = range_clone(from, to, 0, MIN_OF(size, ALIGNMENT));
+		rc = range_clone(from, to, 0, MIN_OF(size, ALIGNMENT), size);
 	while (rc == 0 && at < size) {
 		uint64_t end;
 		bool same;
@@ -98,7 +99,7 @@ int extents_clone(int from, int to, uint64_t size, struct cancel *cancel, uint64
 		if (same || pending == LIMIT_CLONE_EXTENTS || end == size) {
 			rc = pending ? cancel_check(cancel, NULL) : 0;
 			if (rc == 0)
-				rc = range_clone(from, to, start, same ? at : end);
+				rc = range_clone(from, to, start, same ? at : end, size);
 			start = end;
 			pending = 0;
 		}

@@ -48,8 +48,7 @@ int rootfs_sources(struct rootfs *r, struct err *e);
  */
 bool rootfs_needs_parent(const struct spec *s);
 void rootfs_done(struct rootfs *r);
-/* Returns a mount namespace without the host's mounts, or -1. The caller must be single-threaded.
- */
+/* Returns a mount namespace without the host's mounts, or -1. The caller must have one thread. */
 int rootfs_empty_create(void);
 /*
  * Moves an init from the host's mount namespace into a new one, before rootfs_open(). That is a

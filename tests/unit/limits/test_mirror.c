@@ -18,6 +18,7 @@
 #include <sys/xattr.h>
 #include <zlib.h>
 
+#include "agent/mover/files/extents.h"
 #include "agent/mover/files/mirror.h"
 #include "base/file.h"
 #include "base/fs/xattrs.h"
@@ -419,6 +420,18 @@ static void only_the_changed_extents_of_a_large_file_are_cloned(void **state)
 	table_close();
 }
 
+static void a_file_that_has_grown_since_its_stat_is_cloned(void **state)
+{
+	auto_close int copy = -1;
+	uint64_t count = 0;
+
+	table_open();
+	copy = open("copy", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	assert_int_equal(extents_clone(table, copy, TABLE_BLOCKS * BLOCK - 100, NULL, &count), 0);
+	shell("cmp copy " DATA "/table");
+	table_close();
+}
+
 /* Changes the file's contents or its extents, and resets its mtime. */
 static void table_mutate(void)
 {
@@ -477,8 +490,8 @@ static void a_clone_follows_its_attributes_and_links(void **state)
 		"rm second && cp table second && echo x >>second",
 		"rm second && mkfifo second",
 		"rm second && cp table second",
-		"truncate -s 1048575 table && truncate -s 1048576 second", /* LIMIT_CLONE_FILE_MIN
-									    */
+		/* LIMIT_CLONE_FILE_MIN */
+		"truncate -s 1048575 table && truncate -s 1048576 second",
 	};
 
 	table_open();
@@ -628,6 +641,7 @@ int main(void)
 		TEST(a_file_settles_after_the_margin),
 		TEST(random_changes_during_live_passes_are_caught_up),
 		TEST(only_the_changed_extents_of_a_large_file_are_cloned),
+		TEST(a_file_that_has_grown_since_its_stat_is_cloned),
 		TEST(random_changes_of_a_large_file_reach_its_clone),
 		TEST(a_clone_follows_its_attributes_and_links),
 		TEST(xfs_without_reflinks_gets_copies),
