@@ -68,7 +68,7 @@ def isolation_of(pid):
     """Describes a container from the outside."""
     process = Path(f"/proc/{pid}")
     # setns() leads to the root of the namespace, which is where an escape from a chroot would lead.
-    root = subprocess.check_output(["nsenter", f"--target={pid}", "--mount", "ls", "/"], text=True)
+    root = subprocess.check_output(["nsenter", f"--target={pid}", "--mount", "/bin/ls", "/"], text=True)
     return {"mounts": mounts_of(pid), "root": root,
             "namespaces of the host": sorted(link.name for link in (process / "ns").iterdir()
                                              if os.readlink(link) == os.readlink(f"/proc/self/ns/{link.name}")),
