@@ -35,6 +35,7 @@ struct runner_state {
 	const struct port_status *ports;  /* ports published on this node, or NULL */
 	const struct strs *image_volumes; /* see struct container_status; or NULL */
 	const char *listened;             /* likewise */
+	bool local_volumes;               /* likewise */
 	const char *doing;                /* a progress message, during a slow preparation */
 	bool downloading;                 /* with `doing`: the image's download has grown */
 };

@@ -26,6 +26,7 @@
 #include "model/service/mount.h"
 #include "model/host/health.h"
 #include "model/problem/reason.h"
+#include "model/value/volume_driver.h"
 
 struct runner_engine {
 	struct engine *engine;
@@ -95,6 +96,18 @@ static const struct strs *image_volumes_of(struct runner_engine *r, const struct
 		if (c->mounts.v[i].name)
 			strs_add(&r->image_volumes, c->mounts.v[i].destination);
 	return &r->image_volumes;
+}
+
+static bool has_only_local_volumes(const struct container *c)
+{
+	bool any = false;
+
+	LIST_EACH (m, &c->mounts) {
+		if (m->name && volume_driver_is_plugin(m->driver))
+			return false;
+		any = any || m->name;
+	}
+	return any;
 }
 
 static bool is_unready(const struct container *c)
@@ -170,6 +183,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,
 		.image_volumes = image_volumes_of(r, c),
+		.local_volumes = has_only_local_volumes(c),
 		.listened = running ? engine_ports_listened(r->engine, c) : NULL,
 	};
 }

@@ -132,6 +132,7 @@ static void container_note(struct work *work, const struct runner_state *state)
 	str_set(&s->container->container, state->container);
 	s->container->pid = state->running ? state->pid : 0;
 	s->container->exit_code = state->exit_code;
+	s->container->local_volumes = state->local_volumes;
 	(void)image_volumes_note(work, state);
 	(void)listened_note(work, state);
 	if (!state->ports && !s->ports)

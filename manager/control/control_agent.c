@@ -128,8 +128,9 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 		if (!old || !old->node || strcmp(old->node, r->id) != 0 ||
 		    !report_is_news(old, &report->status))
 			continue;
+		/* A mount without a driver can get a plugin's volume, which no node reports. */
 		if (task_state_final(report->status.state) && report->status.container &&
-		    str_is_set(report->status.container->container))
+		    report->status.container->local_volumes)
 			service_task_volumes_record(c->view, old, c->now_ns, c->out);
 		/* The reaper would delete it at once, so storing the status would be wasted. */
 		if (old->desired == TASK_REMOVE && task_state_final(report->status.state)) {

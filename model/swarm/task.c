@@ -29,6 +29,7 @@ static const struct field container_status_fields[] = {
 	FIELD_STR(T, 4, health_output, "HealthOutput", FIELD_OMIT),
 	FIELD_STRS(T, 5, image_volumes, "ImageVolumes", FIELD_OMIT),
 	FIELD_STR(T, 6, listened, NULL, 0),
+	FIELD_BOOL(T, 7, local_volumes, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(container_status, container_status_fields, TABLE_REST(container_status));

@@ -75,6 +75,7 @@ static struct runner_state state_of(const struct sim_container *c)
 		.listened = c->was_ready && c->release->behaviour != WRONG_PORT ? "80" : NULL,
 		.unready = probed && c->was_ready && !c->ready,
 		.container = c->id,
+		.local_volumes = true,
 		.pid = c->running,
 		.exit_code = c->exit_code,
 		.finished_ns = c->finished_ns};
