@@ -20,8 +20,9 @@
 #include "model/swarm/verification.h"
 #include "model/value/shipped.h"
 
-#define STEP_MS 5       /* reports that arrive within this time are handled together */
-#define QUERY_IMAGES 40 /* IDs in one request, so that a response fits into LIMIT_SHARE_REPORT */
+#define STEP_MS 5 /* reports that arrive within this time are handled together */
+/* Names in one request. Its response fits into a report even if all are long shipped sources. */
+#define QUERY_IMAGES (LIMIT_SHARE_REPORT / (LIMIT_STACK_NAME + 100))
 
 struct sharing {
 	struct manager *manager;

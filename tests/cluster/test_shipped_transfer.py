@@ -180,6 +180,24 @@ def test_files_outlive_a_manager_that_fails_right_after_their_deployment(swarm):
 
 
 @pytest.mark.slow
+def test_the_managers_confirm_the_most_sources_of_a_stack_with_the_longest_name(swarm):
+    """LIMIT_SHIP_SOURCES, and a network name of 63 characters. The second time, each manager has them all."""
+    stack, files = "s" * 55, {f"file{n}": str(n) for n in range(100)}
+    for _ in range(2):
+        root = swarm.base / "project"
+        root.mkdir()
+        for name, text in files.items():
+            (root / name).write_text(text)
+        (root / "compose.yaml").write_text(json.dumps({"services": {"w": {
+            "image": IMAGE, "deploy": {"replicas": 0}, "volumes": [f"./{name}:/{name}:ro" for name in files]}}}))
+        ok(swarm, "m1", "stack", "deploy", "--ship-files", "--detach", "--resolve-image=never", "-c",
+           root / "compose.yaml", stack)
+        shutil.rmtree(root)
+        wait_stored(swarm, MANAGERS, stack, len(files))
+    assert not any("malformed message" in swarm.log(manager) for manager in MANAGERS)
+
+
+@pytest.mark.slow
 def test_a_deployment_is_refused_until_a_majority_has_its_files(make_cluster, monkeypatch):
     monkeypatch.setenv("SHOAL_TEST_TIMERS", "shipped-copies=1s")  # LIMIT_SHIPPED_COPIES_S
     swarm, files = make_cluster(2, 0), Shipped("late", {"index": "one"})
