@@ -37,6 +37,7 @@
 #include "agent/network/network.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "model/host/proxy.h"
 #include "runtime/container/shim/shim_spare.h"
 
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
@@ -349,6 +350,15 @@ static void start_limits_discard(struct container *copy)
 	strs_done(&warnings);
 }
 
+/* A relay faces the network, so it must not share its address space layout with other shims. */
+static bool start_can_use_spare_shim(const struct start *s)
+{
+	struct proxy_ports proxy;
+
+	return container_proxy_read(&s->copy->config, &s->copy->host, &proxy, NULL) < 0 ||
+	       !proxy.wanted;
+}
+
 /* A user namespace must own its network namespace, and an external runtime creates its own. */
 static bool start_can_use_spare_netns(const struct start *s)
 {
@@ -416,7 +426,8 @@ static int start_spawn(struct start *s)
 	l->group = container_cgroup_path(l->c, engine->config.cgroup_parent);
 	s->dns = network_container_has_dns(engine, l->c);
 	s->dir = container_run_dir(engine, l->c->id);
-	s->spare_shim = spares_take_shim(spares);
+	if (start_can_use_spare_shim(s))
+		s->spare_shim = spares_take_shim(spares);
 	if (start_can_use_spare_netns(s))
 		s->spare_netns = spares_take_netns(spares);
 	s->pending = 1 + (s->spare_netns >= 0);

@@ -10,6 +10,7 @@ import re
 import select
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import needs
@@ -242,12 +243,33 @@ def test_the_spare_replaces_itself_at_its_limit_of_forks(daemon):
 
 
 @pytest.mark.slow
+def test_a_shim_with_a_relay_is_not_forked_from_the_spare(daemon, name):
+    spare = prepare(daemon)[0]
+    daemon.docker("run", "-d", "--name", name, "--label=shoal.publish.proxy=80", "-p", "80", IMAGE, "sleep", "600")
+    assert parent_of(parent_of(state(daemon, name)["Pid"])) != spare
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_a_start_succeeds_after_the_spare_has_died(daemon, number):
     os.kill(prepare(daemon)[0], number)
     wait_for("the spare has exited", lambda: not spare_shims(daemon))
     assert daemon.docker("run", "--rm", IMAGE, "echo", "started") == "started"
     wait_for("the next spare", lambda: spare_shims(daemon))
+
+
+@pytest.mark.slow
+def test_a_start_succeeds_if_the_spare_dies_with_its_assignment(daemon):
+    spare = prepare(daemon)[0]
+    os.kill(spare, signal.SIGSTOP)
+    with ThreadPoolExecutor() as pool:
+        try:
+            run = pool.submit(daemon.docker, "run", "--rm", IMAGE, "echo", "started")
+            wait_for("the assignment", lambda: any(int(count) for fd in Path(f"/proc/{spare}/fdinfo").iterdir()
+                                                   for count in re.findall(r"scm_fds: (\d+)", fd.read_text())))
+        finally:
+            os.kill(spare, signal.SIGKILL)
+        assert run.result() == "started"
 
 
 @pytest.mark.slow

@@ -280,7 +280,9 @@ static int shim_setup(struct shim *s, const char *dir, int *ret_exit_code, struc
 
 	spec_init(&d.spec);
 	shim_config_init(&d.config);
-	s->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	/* If the daemon has stopped waiting, the path may name a later start's directory. */
+	s->dir = s->lock >= 0 ? openat(s->lock, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+			      : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (s->dir < 0 || fchdir(s->dir) < 0)
 		return err_sys(e, "cannot enter the runtime directory %s", dir);
 	/* Write the PID first, so that a shim that hangs can be found and killed. */

@@ -238,6 +238,14 @@ int shim_spawn(int binary_fd, const char *dir, int timeout_ms, struct shim_clien
 	return shim_spawn_with_spare(binary_fd, -1, dir, timeout_ms, c, ret_state, ret_fds, e);
 }
 
+/* Returns whether the spare has died before it forked the shim. A shim first writes its PID. */
+static bool assignment_is_lost(const char *dir, int rc)
+{
+	auto_free char *pid = rc == -ECONNRESET ? xasprintf("%s/shim.pid", dir) : NULL;
+
+	return pid && !file_exists(AT_FDCWD, pid) && shim_await_exit(dir, ABORT_MS) == 0;
+}
+
 int shim_spawn_with_spare(int binary_fd, int spare, const char *dir, int timeout_ms,
 			  struct shim_client *c, struct shim_state *ret_state,
 			  struct shim_fds *ret_fds, struct err *e)
@@ -247,6 +255,15 @@ int shim_spawn_with_spare(int binary_fd, int spare, const char *dir, int timeout
 
 	if (rc == 0)
 		rc = shim_client_await_ready(c, timeout_ms, ret_state, ret_fds, &exit_code, e);
+	if (spare >= 0 && assignment_is_lost(dir, rc)) {
+		shim_client_done(c);
+		if (e)
+			*e = ERR_INIT;
+		rc = spawn_connected(binary_fd, -1, dir, -1, timeout_ms, c, e);
+		if (rc == 0)
+			rc = shim_client_await_ready(c, timeout_ms, ret_state, ret_fds, &exit_code,
+						     e);
+	}
 	if (rc < 0)
 		ret_state->exit_code = (uint32_t)exit_code;
 	if (is_stuck(rc)) {
