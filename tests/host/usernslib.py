@@ -55,6 +55,7 @@ def running(root, config="{}", wrapper=()):
         stack.callback(daemon.close)
         stack.enter_context(mappable(root / "data"))
         daemon.start()
+        stack.callback(daemon.stop)  # before its data root is unmounted
         stack.callback(empty, daemon)
         daemon.docker("load", "-i", str(root / "image.tar"))
         yield daemon
