@@ -7,11 +7,13 @@
  */
 #include <stdio.h>
 
+#include "agent/container/container_run.h"
 #include "api/container/containers.h"
 #include "api/engine_api.h"
 #include "api/router.h"
 #include "base/mem.h"
 #include "sim/container/rig.h"
+#include "unit/wrap.h"
 
 #define ROUNDS 3
 #define ACTIONS_MAX 24            /* in a round */
@@ -128,6 +130,17 @@ static enum stage subject_observe(struct subject *s)
 	else if (s->restarting == UINT64_MAX)
 		s->restarting = tick();
 	return subject_stage(s);
+}
+
+/* A request that has waited for a failing start ends that state before anything can observe it. */
+WRAP(restart_abandon);
+bool wrap_restart_abandon(struct container_live *l)
+{
+	struct subject *s = subject_find(l->c->id);
+
+	if (s)
+		(void)subject_observe(s);
+	return real_restart_abandon(l);
 }
 
 /* ---- The daemon ---- */
