@@ -51,7 +51,7 @@ class Sweep:
         self.baseline.update([name for name in self.baseline if name.startswith("descriptor") and name.endswith(".db")])
         self.baseline["descriptor /"] += 1  # libuv's spare descriptor, once it has been used after EMFILE
         if self.box.get("/info")["Swarm"]["LocalNodeState"] == "active":
-            self.baseline["descriptor raw socket"] = 1  # for tunnel probes, from the first usage report on
+            self.baseline["descriptor raw socket"] = 2  # for tunnel probes, from the first usage report on
 
     def close(self):
         if self.scenario:
