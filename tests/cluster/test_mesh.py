@@ -503,6 +503,7 @@ def test_the_ipv6_loopback_follows_the_service(swarm):
         change(swarm, "/services/web", Labels={"shoal.publish.on": on} if on else {})
         wait_for(f"::1 to follow {on}", lambda: is_refused(*here, PORT) != is_open)
     swarm.kill_now("m1")
+    swarm.wait_ended("m1")
     swarm.tool("start", "m1")
     wait_reached(tasks, *here, PORT)
     wait_for("the removal", lambda: not swarm.ask("m1", "DELETE", "/services/web"), passing=Refused)
