@@ -177,6 +177,8 @@ def test_nodes_at_different_sites(make_cluster, name):
                         f"net.ipv4.conf.hub.send_redirects=0; {on_hub}")
     shell(swarm, "m1", f"ip route replace default via {HUB}")
     shell(swarm, "w1", on_worker)
+    # A real router gets complete checksums. Linux's NAT corrupts that of a tunnel packet whose inner one is pending.
+    shell(swarm, "m1 w1", "ethtool --offload eth0 tx off")
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0", "AdvertiseAddr": first})
     token = swarm.get("m1", "/swarm")["JoinTokens"]["Worker"]
     swarm.ask("w1", "POST", "/swarm/join",
