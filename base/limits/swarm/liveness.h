@@ -6,8 +6,7 @@
 #define LIMIT_NODES_LOST 200    /* nodes that one write marks down */
 #define LIMIT_BEHIND_MS 2500    /* time that a manager is behind before it counts as overloaded */
 #define LIMIT_LOST_AT_ONCE 3    /* nodes lost together whose tasks are replaced without a wait */
-#define LIMIT_REPLACE_SHARE 100 /* nodes of a large swarm for each one that is replaced at a time \
-				 */
+#define LIMIT_REPLACE_SHARE 100 /* a large swarm replaces one of this many nodes at a time */
 
 /* These count heartbeat periods. */
 #define LIMIT_REPLACE_BEATS 2     /* until a further lost node's tasks are replaced */

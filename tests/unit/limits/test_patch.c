@@ -133,7 +133,9 @@ static int exchange(void)
 	char next = 0;
 	int rc;
 
-	written = hashed = threads = 0;
+	written = 0;
+	hashed = 0;
+	threads = 0;
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
 	assert_int_equal(pthread_create(&sender, NULL, sender_run, NULL), 0);
 	rc = patch_receive(&(struct patch_config){"next", ends[1], stall_ms, false}, &digests,
