@@ -81,9 +81,9 @@ bool proxy_firewall_step(struct proxy *p)
 		*f->check = (struct firewall_check){
 			.job = {.run = firewall_check_run, .done = firewall_check_done},
 			.engine = p->engine,
-			.listener = {p->listeners[LISTENER_HTTP].ip,
-				     {p->listeners[LISTENER_HTTP].port,
-				      p->listeners[LISTENER_HTTPS].port}},
+			.listener = {.ip = p->listeners[LISTENER_HTTP].ip,
+				     .ports = {p->listeners[LISTENER_HTTP].port,
+					       p->listeners[LISTENER_HTTPS].port}},
 			.settings_version = p->settings_version};
 		paths_describe(p->engine, &f->check->listener);
 		engine_hold(p->engine);
