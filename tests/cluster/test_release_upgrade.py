@@ -101,8 +101,9 @@ volumes: {{data: {{}}}}
 """)
     succeed("node", "update", "--availability", "pause", "w2")
     succeed("stack", "deploy", "-q", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "shop")
+    assert nodes() == {"w1"}  # With that release, a start during the first snapshot fails it.
     succeed("node", "update", "--availability", "active", "w2")
-    wait_for("the lease", lambda: standby().get("Lease", {}).get("State") == "held", 120)
+    wait_for("the lease", lambda: standby().get("Lease", {}).get("State") == "held", 120, show=standby)
     value("w1").write_text("backed up")
     succeed("backup", "run", "shop_db")
     tasks = {name: swarm.running("m1", name) for name in ("shop_db", "shop_worker")}
