@@ -102,11 +102,12 @@ struct file *file_make(struct file *dir, const char *path, bool is_dir)
 
 void file_fill(struct file *f, const void *p, size_t n)
 {
-	auto_free void *old = f->text.p == f->synced.p ? NULL : f->text.p;
+	void *old = f->text.p == f->synced.p ? NULL : f->text.p;
 
 	f->text = (struct bytes){xcalloc(1, n + 1), n};
 	if (n)
 		memcpy(f->text.p, p, n);
+	free(old);
 	f->ctime = wall_ns();
 }
 

@@ -90,7 +90,8 @@ int wrap_uname(struct utsname *ret)
 
 /* Moves the daemons' warnings and errors into the trace. */
 WRAP(log_line);
-void wrap_log_line(enum log_level level, const char *format, ...)
+__attribute__((format(printf, 2, 3))) void wrap_log_line(enum log_level level, const char *format,
+							 ...)
 {
 	bool traced = history.protects && (starting || host_running()) && level >= LOG_LEVEL_WARN;
 	char text[1024];

@@ -247,7 +247,7 @@ static void a_marker_that_cannot_be_read_protects_its_name(void **state)
 		"shoal=2 swarm=one name=" WWW " addresses=",
 		"shoal=1 swarm=one name=" WWW " addresses=192.0.2",
 		"shoal=1 swarm=one name=shop.a.test addresses=",
-		"shoal=1 swarm= name=" WWW,
+		("shoal=1 swarm= name=" WWW),
 		"shoal=1 swarm=one",
 	};
 

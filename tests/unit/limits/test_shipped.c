@@ -193,8 +193,8 @@ static void a_stack_stores_a_limited_number_of_bytes(void **state)
 static void a_stack_stores_a_limited_number_of_sources(void **state)
 {
 	static const char *const rows[] = {
-		"WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < ?1)"
-		" INSERT INTO content SELECT n, x'' FROM c",
+		("WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < ?1)"
+		 " INSERT INTO content SELECT n, x'' FROM c"),
 		"INSERT INTO images SELECT digest, NULL, NULL, 0, 0, 0 FROM content WHERE ?1",
 		"INSERT INTO shipped_images SELECT id, 'a', ?1 FROM images"};
 

@@ -306,7 +306,7 @@ static void a_freeze_waits_for_an_upload_up_to_its_limit(void **state)
 {
 	const struct engine_copy_options upload = {.path = "/data", .upload = true};
 	struct container *c = created(WRITES, "rw");
-	struct engine_copy *copy = NULL;
+	static struct engine_copy *copy; /* a callback sets it */
 	struct writers_freeze *f = frozen(LONG_MS);
 	struct call call = {0};
 	uint64_t began;

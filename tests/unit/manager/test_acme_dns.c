@@ -464,8 +464,8 @@ static void missing_or_invalid_information_changes_nothing(void **state)
 {
 	static const char *const invalid[] = {
 		"", "[]", "{\"suggestedWindow\":{\"start\":1,\"end\":2}}",
-		"{\"suggestedWindow\":{\"start\":\"2020-01-02T00:00:00Z\",\"end\":\"2020-01-01T00:"
-		"00:00Z\"}}",
+		("{\"suggestedWindow\":{\"start\":\"2020-01-02T00:00:00Z\","
+		 "\"end\":\"2020-01-01T00:00:00Z\"}}"),
 		"{\"suggestedWindow\":{\"start\":\"2020-01-01T00:00:00Z\",\"end\":\"soon\"}}"};
 
 	rig_run(61 * ACME_DAY_NS);
