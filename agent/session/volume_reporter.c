@@ -122,8 +122,12 @@ static void reporter_event(void *arg, const struct engine_event *ev)
 	    !sticky_volume_is_reported(str_or_empty(ev->id)))
 		return;
 	r->again = true;
-	/* A manager waits for the report of an import. */
-	r->urgent |= recreation_note(r, ev) || strcmp(ev->action, "import") == 0;
+	/*
+	 * A manager waits for the report of an import. Until that of a removal, it would take the
+	 * volume for the data of a service that is created again.
+	 */
+	r->urgent |= recreation_note(r, ev) || strcmp(ev->action, "import") == 0 ||
+		     strcmp(ev->action, "destroy") == 0;
 	if (!r->listing && r->urgent)
 		(void)uv_timer_start(&r->timer, reporter_list, 0, 0);
 	else if (!r->listing && !uv_is_active((uv_handle_t *)&r->timer))

@@ -2,7 +2,7 @@
  * Keeps the digest of this node's named volumes that its description includes.
  *
  * Managers use it to decide whether the sticky bindings of a removed service still lead to data
- * (model/swarm/bindings.h). Changes are collected for a second before the volumes are listed again.
+ * (model/swarm/bindings.h). Most changes are collected for a second before the next listing.
  */
 #pragma once
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from samplerepository import write_repository
 from swarmlib import BIN, IMAGE
-from waiting import wait_for
+from waiting import let_pass, wait_for
 
 PASSWORD = "correct horse battery staple"
 STACK_LABEL = "com.docker.stack.namespace"
@@ -109,6 +109,7 @@ class Ledger:
         self.swarm.ask(self.via, "DELETE", f"/services/{self.name}")
         for volume in self.volumes:
             wait_for("an unused volume", lambda: self.swarm.ask(node, "DELETE", f"/volumes/{volume}") is None, LONG_S)
+        let_pass(0.3, "the node reports the removal at once, but no request shows that")
 
 
 def volume_path(swarm, node, volume):

@@ -6,7 +6,7 @@ import json
 
 import pytest
 from repositorylib import LONG_S, STACK_LABEL, Ledger, Repository, fails, ok, snapshots, volume_path
-from waiting import wait_for
+from waiting import let_pass, wait_for
 
 pytestmark = pytest.mark.swarm(1, 1)
 
@@ -113,6 +113,14 @@ def test_retention_applies_to_each_history_and_spares_everything_else(swarm, rep
     assert "choose one with --snapshot" in refusal and empty[2][:8] in refusal and new.starts() == []
     ok(swarm, "m1", "backup", "restore", "kept", "--snapshot", good[2])
     assert wait_for("a start", new.starts) == ["c/c"]
+
+
+@pytest.mark.slow
+def test_a_service_starts_anew_right_after_the_removal_of_its_volumes(swarm):
+    for _ in range(4):
+        db = Ledger(swarm, "anew", "node.role==worker")
+        let_pass(1.1, "the node reports the new volumes")
+        db.remove()
 
 
 @pytest.mark.slow
