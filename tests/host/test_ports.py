@@ -1,5 +1,6 @@
 """Published ports of single containers, over IPv4 and IPv6."""
 
+import contextlib
 import socket
 
 import needs
@@ -80,13 +81,15 @@ def test_a_chosen_port_is_one_number_and_outlives_the_daemon(site):
 
 
 def test_the_search_for_a_port_that_is_free_in_both_families_ends(site, tmp_path):
-    """After LIMIT_PORT_TRIES."""
+    """After LIMIT_PORT_TRIES. The range has several ports, because a new child can briefly hold a closed one."""
     chosen = "/proc/sys/net/ipv4/ip_local_port_range"
-    before = site.host.sh(f"cat {chosen}; echo 9000 9000 >{chosen}")
-    with site.host.serving(tmp_path, "[::1]:9000"):
+    with contextlib.ExitStack() as servers:
+        for port in range(9000, 9006):
+            servers.enter_context(site.host.serving(tmp_path, f"[::1]:{port}"))
+        before = site.host.sh(f"cat {chosen}; echo 9000 9005 >{chosen}")
         said = site.refusal("run", "--network", site.network("--ipv6"), "-p", "80", IMAGE, "true")
     site.host.sh(f"echo {before} >{chosen}")
-    assert "Bind for [::]:9000 failed" in said
+    assert "Bind for [::]:900" in said
 
 
 @pytest.mark.slow
