@@ -171,8 +171,11 @@ void manager_cancel(struct manager_call *call)
 
 size_t raft_node_members(const struct raft_node *n, const struct raft_member **ret)
 {
+	static const struct raft_member members[3];
+
 	(void)n;
-	*ret = NULL;
+	assert_in_range(rig.members, 0, ARRAY_LEN(members));
+	*ret = members;
 	return rig.members;
 }
 
