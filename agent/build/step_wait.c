@@ -130,7 +130,8 @@ static int step_poll(struct step_wait *w, struct err *e)
 
 	if (poll(fds, ARRAY_LEN(fds), DISK_CHECK_MS) < 0 && errno != EINTR)
 		return err_sys(e, "cannot wait for the shim");
-	if (fds[1].revents)
+	/* With cgroup v1, Linux 6.18 counts refused forks but sends no notification. */
+	if (fds[1].revents || (w->pids >= 0 && clock_mono_ms() >= w->check_ms))
 		step_check_pids(w);
 	if (clock_mono_ms() >= w->check_ms)
 		step_check_disk(w);
