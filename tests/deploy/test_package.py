@@ -116,7 +116,7 @@ def test_the_guide_s_pattern_matches_only_the_new_package(package, tmp_path):
     version = run(BUILD / "bin/shoald", "--version").split()[1]
     (tmp_path / f"shoal_0.3.0_{arch}.deb").touch()
     run(TOP / "deploy/package", "--build", BUILD, cwd=tmp_path)
-    assert sorted(os.listdir(tmp_path)) == [f"shoal_{version}_{arch}.deb", f"shoal_0.3.0_{arch}.deb.old"]
+    assert set(os.listdir(tmp_path)) == {f"shoal_{version}_{arch}.deb", f"shoal_0.3.0_{arch}.deb.old"}
 
 
 @pytest.mark.parametrize("name", ["preinst", "postinst", "prerm", "postrm"])
