@@ -27,6 +27,7 @@
 #define LOCKS_UNSEEN                                                                        \
 	"the server has answered the listing of locks with 404; check it and any proxy in " \
 	"front of it"
+#define RELEASE_POLL_MS 1000
 #define TEXT_FILE(target, text)                              \
 	{                                                    \
 		(target), (text), strlen(str_or_empty(text)) \
@@ -61,6 +62,7 @@ struct restic {
 	char last_message[LIMIT_TOOL_ERRORS]; /* of the step; retries repeat it */
 	bool abandoned;                       /* the step was killed in order to repeat it */
 	bool aborted;                         /* `prune` was killed before it deleted anything */
+	bool lock_left;                       /* the command was killed, maybe with its lock */
 	unsigned repeats;                     /* of the command, after a failure that may pass */
 	unsigned ssh_repeats;                 /* of steps whose ssh has failed without a message */
 
@@ -75,6 +77,7 @@ static struct restic *runs; /* all that have not ended */
 
 static void restic_step_start(struct restic *r);
 static void restic_prepare_start(struct restic *r);
+static void release_start(const struct restic *killed);
 
 /* ---- The end ---- */
 
@@ -85,6 +88,8 @@ static void restic_on_closed(uv_handle_t *handle)
 	DL_DELETE(runs, r);
 	if (r->stalled.code)
 		r->err = r->stalled;
+	if (r->lock_left && r->err.code)
+		release_start(r);
 	r->command.done(r->command.arg, r->err.code, &r->collected, &r->err);
 	engine_release(r->engine);
 	table_done(&repository_table, &r->repository);
@@ -139,11 +144,20 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 			      why, *detail ? ": " : "", detail);
 }
 
+static bool restic_is_release(const struct restic *r)
+{
+	return str_same(r->args.v[0], "unlock");
+}
+
 static void restic_stop(struct restic *r, int code)
 {
 	if (uv_is_closing((uv_handle_t *)&r->timer))
 		return;
 	restic_fail(r, code, "");
+	/* After the other errors, the repository is the wrong one or does not respond. */
+	if (code == -ECANCELED || code == -EBUSY)
+		r->lock_left |= r->tool && r->step == STEP_COMMAND && !r->command.read_only &&
+				!restic_is_release(r);
 	if (r->tool)
 		tool_kill(r->tool);
 	else if (!r->preparing)
@@ -202,6 +216,35 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 		      errors);
 	if (delay && r->command.waiting)
 		r->command.waiting(r->command.arg, &why);
+}
+
+static void release_on_done(void *arg, int status, struct buf *output, const struct err *e)
+{
+	/* If it has failed, the lock expires like that of a crashed node. */
+}
+
+/* Nobody cancels a release, so it polls whether the daemon waits for it in order to exit. */
+static void release_on_timer(uv_timer_t *timer)
+{
+	struct restic *r = container_of(timer, struct restic, timer);
+
+	if (r->engine->closing || clock_mono_ms() >= r->deadline_ms)
+		restic_stop(r, -ETIMEDOUT);
+}
+
+/*
+ * Starts a release: a run that removes the lock of a killed one, whose caller does not wait for it.
+ * restic 0.14 leaves its lock if it is interrupted within 200 ms after storing it.
+ */
+static void release_start(const struct restic *killed)
+{
+	const struct restic_command unlock = {.repository = &killed->repository,
+					      .args = (const char *[]){"unlock", NULL},
+					      .timeout_ms = LIMIT_RESTIC_RELEASE_MS,
+					      .done = release_on_done};
+
+	memcpy(engine_restic_run(killed->engine, &unlock)->holder, killed->host,
+	       sizeof killed->host);
 }
 
 /* ---- Steps ---- */
@@ -459,7 +502,8 @@ static int restic_tool_start(struct restic *r, struct tool_config *c)
 static void restic_step_start(struct restic *r)
 {
 	const int64_t stall_s = r->access.path ? LIMIT_RESTIC_PATH_STALL_S : LIMIT_RESTIC_STALL_S;
-	const bool own_lock = r->step == STEP_UNLOCK && holder_has_ended(r);
+	const bool own_lock =
+		(r->step == STEP_UNLOCK || restic_is_release(r)) && holder_has_ended(r);
 	struct tool_config c = {.program = TOOL_RESTIC,
 				.args = r->step == STEP_UNLOCK
 						? (const char *[]){"unlock", NULL}
@@ -495,6 +539,8 @@ static void restic_step_start(struct restic *r)
 	}
 	if (r->err.code || restic_tool_start(r, &c) < 0)
 		restic_end(r);
+	else if (restic_is_release(r))
+		(void)uv_timer_start(&r->timer, release_on_timer, RELEASE_POLL_MS, RELEASE_POLL_MS);
 	else if (r->command.timeout_ms)
 		(void)uv_timer_start(&r->timer, restic_on_timer,
 				     r->deadline_ms - MIN_OF(now, r->deadline_ms), 0);

@@ -109,15 +109,17 @@ static void test_a_second_password_reads_what_the_first_has_saved(void **state)
 }
 
 /* Starts a backup, and waits for its lock, which it holds until `input` ends. */
-static void wait_for_backup(int input)
+static struct restic *wait_for_backup(int input)
 {
 	size_t before = count("repository/locks/*");
+	struct restic *backup = start(
+		(struct restic_command){.args = ARGS("backup", "--stdin"), .input_fd = &input});
 
-	(void)start((struct restic_command){.args = ARGS("backup", "--stdin"), .input_fd = &input});
 	while (count("repository/locks/*[0-9a-f]") == before || count("repository/locks/*-tmp-*")) {
 		(void)uv_run(&loop, UV_RUN_NOWAIT);
 		(void)usleep(10000);
 	}
+	return backup;
 }
 
 static void test_a_live_lock_stays_and_is_waited_for(void **state)
@@ -155,6 +157,20 @@ static void test_the_lock_of_a_killed_daemon_is_removed_at_once(void **state)
 	waits = 0;
 	assert_ok(RUN(.args = ARGS("check")), &err);
 	assert_int_equal(waits, 0);
+	assert_int_equal(count("repository/locks/*"), 0);
+	close(ends[0]);
+	close(ends[1]);
+}
+
+/* Another node could not remove it, so it would block checks and retention for 30 minutes. */
+static void test_a_cancelled_command_leaves_no_lock(void **state)
+{
+	int ends[2];
+
+	assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
+	engine_restic_cancel(wait_for_backup(ends[0]));
+	assert_int_equal(finish(), -ECANCELED);
+	assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
 	assert_int_equal(count("repository/locks/*"), 0);
 	close(ends[0]);
 	close(ends[1]);
@@ -198,6 +214,7 @@ int main(void)
 		TEST(test_a_second_password_reads_what_the_first_has_saved),
 		TEST(test_a_live_lock_stays_and_is_waited_for),
 		TEST(test_the_lock_of_a_killed_daemon_is_removed_at_once),
+		TEST(test_a_cancelled_command_leaves_no_lock),
 		TEST(test_the_cache_is_limited_and_only_for_one_repository),
 		TEST(test_only_the_damaged_files_of_the_cache_are_removed),
 	};

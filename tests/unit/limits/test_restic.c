@@ -1,5 +1,5 @@
 /*
- * The time for removing the lock of a stalled restic. The program itself is replaced.
+ * The time for removing the lock of a killed restic. The program itself is replaced.
  */
 #include "unit/limits/rig.h"
 
@@ -7,6 +7,8 @@
 #include "agent/tool/tool.h"
 #include "base/limits/swarm/tools.h"
 
+static uv_loop_t loop;
+static struct engine engine;
 static struct tool_config tool; /* the one that runs */
 static struct job *job;
 static char verb[16];
@@ -14,13 +16,13 @@ static bool killed;
 static struct err result;
 
 WRAP(engine_job_start);
-void wrap_engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode)
+void wrap_engine_job_start(struct engine *owner, struct job *j, enum job_run_mode mode)
 {
 	job = j;
 }
 
 WRAP(tool_start);
-int wrap_tool_start(struct engine *engine, const struct tool_config *c, struct tool **ret,
+int wrap_tool_start(struct engine *owner, const struct tool_config *c, struct tool **ret,
 		    struct err *e)
 {
 	tool = *c;
@@ -41,36 +43,86 @@ static void on_done(void *arg, int status, struct buf *output, const struct err 
 	result = *e;
 }
 
-static void the_release_of_a_stalled_commands_lock_is_given_up(void **state)
+static struct restic *run(const char *command)
 {
-	char url[] = "rest:http://server/", id[] = "0123456789abcdef";
-	uv_loop_t loop;
-	struct engine engine = {.config.loop = &loop, .id = id};
+	static char url[] = "rest:http://server/", id[] = "0123456789abcdef";
+	struct restic *r;
 
+	engine = (struct engine){.config.loop = &loop, .id = id};
+	killed = false;
+	result = ERR_INIT;
 	assert_int_equal(uv_loop_init(&loop), 0);
 	clock_stop();
 	loop_advance(&loop, 0);
-	(void)engine_restic_run(
+	r = engine_restic_run(
 		&engine,
 		&(struct restic_command){
 			.repository = &(struct repository){.url = {(uint8_t *)url, strlen(url)}},
-			.args = (const char *[]){"prune", NULL},
+			.args = (const char *[]){command, NULL},
 			.done = on_done});
 	job->done(job);
+	return r;
+}
+
+/* Ends the program that has been killed. */
+static void finish(void)
+{
+	tool.done(tool.arg, -ECANCELED, "");
+	assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+	assert_int_equal(engine.holds, 0);
+	assert_int_equal(uv_loop_close(&loop), 0);
+	clock_resume();
+}
+
+/* Cancels a backup, whose caller learns that before the lock is removed. */
+static void backup_cancel(void)
+{
+	engine_restic_cancel(run("backup"));
+	tool.done(tool.arg, -ECANCELED, "");
+	LOOP_UNTIL(&loop, result.code);
+	assert_int_equal(result.code, -ECANCELED);
+	killed = false;
+	job->done(job);
+	assert_string_equal(verb, "unlock");
+}
+
+static void the_release_of_a_stalled_commands_lock_is_given_up(void **state)
+{
+	(void)run("prune");
 	tool.done(tool.arg, -ETIMEDOUT, "");
 	assert_string_equal(verb, "unlock");
 	assert_after(&loop, LIMIT_RESTIC_RELEASE_MS, 0, killed);
-	tool.done(tool.arg, -ECANCELED, "");
-	LOOP_UNTIL(&loop, result.code);
+	finish();
 	assert_int_equal(result.code, -ETIMEDOUT);
-	assert_int_equal(uv_loop_close(&loop), 0);
-	clock_resume();
+}
+
+static void the_release_of_a_cancelled_commands_lock_is_given_up(void **state)
+{
+	backup_cancel();
+	assert_after(&loop, LIMIT_RESTIC_RELEASE_MS, 1000, killed);
+	finish();
+}
+
+static void on_idle(struct engine *closing)
+{
+}
+
+static void a_release_delays_the_daemons_exit_by_a_second(void **state)
+{
+	backup_cancel();
+	engine.closing = true;
+	engine.idle = on_idle;
+	assert_after(&loop, 1000, 0, killed);
+	finish();
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(the_release_of_a_stalled_commands_lock_is_given_up)};
+		TEST(the_release_of_a_stalled_commands_lock_is_given_up),
+		TEST(the_release_of_a_cancelled_commands_lock_is_given_up),
+		TEST(a_release_delays_the_daemons_exit_by_a_second),
+	};
 
 	return RUN_TESTS(tests);
 }
