@@ -166,7 +166,10 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	disk_trim(d);
 	if (!disk_check_open(d, d->io.errmsg, sizeof(d->io.errmsg)))
 		return RAFT_CORRUPT;
+	d->uv.errmsg[0] = '\0';
+	raft_heap_loading(d->uv.errmsg);
 	rv = d->uv.load(&d->uv, term, voted_for, snapshot, start_index, entries, n_entries);
+	raft_heap_loading(NULL);
 	/* A corrupted length field points past the end of the file and shows up as a short read. */
 	if (rv == RAFT_MALFORMED || (rv == RAFT_IOERR && strstr(d->uv.errmsg, "short read")))
 		rv = RAFT_CORRUPT;

@@ -10,6 +10,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/frame.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/store/changes.h"
 
@@ -26,6 +27,7 @@ struct garbage {
 /* These are per thread, because raft_uv also allocates on the thread pool. */
 static _Thread_local bool copying_secrets;
 static _Thread_local struct garbage *collecting;
+static _Thread_local const char *load_errmsg;
 
 static void *heap_malloc(void *data, size_t size)
 {
@@ -36,6 +38,8 @@ static void *heap_malloc(void *data, size_t size)
 static void heap_free(void *data, void *p)
 {
 	(void)data;
+	if (load_errmsg && str_has_prefix(load_errmsg, "scan data directory"))
+		return;
 	if (secret_owns(p)) {
 		secret_free(p, 0);
 		return;
@@ -112,6 +116,11 @@ void *raft_heap_new(size_t n, bool secret)
 void raft_heap_secret(bool secret)
 {
 	copying_secrets = secret;
+}
+
+void raft_heap_loading(const char *errmsg)
+{
+	load_errmsg = errmsg;
 }
 
 static void garbage_run(struct world_work *work)

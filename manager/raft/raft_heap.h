@@ -20,6 +20,11 @@ void *raft_heap_new(size_t n, bool secret);
 /* While `secret` is set, raft_malloc() on this thread returns locked memory. */
 void raft_heap_secret(bool secret);
 /*
+ * raft_uv frees two uninitialized pointers if it cannot list its directory during a load. Until the
+ * next call, with NULL, raft_free() on this thread does nothing once `errmsg` reports that.
+ */
+void raft_heap_loading(const char *errmsg);
+/*
  * Between these calls, raft_free() on this thread only collects the memory. If that is much, it is
  * then zeroed and freed on the thread pool. The calls may be nested.
  */
