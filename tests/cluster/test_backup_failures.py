@@ -117,13 +117,19 @@ def test_a_file_that_restic_cannot_read_leaves_no_snapshot(swarm, repository, db
 
 def test_a_stale_lock_is_removed_and_a_live_one_is_respected(swarm, repository, db):
     now = datetime.now(timezone.utc)
-    stale = lock_add(repository, now - timedelta(minutes=31))
+    stale = lock_add(repository, now - timedelta(minutes=91))
     assert_saved(repository, db, backup_start(swarm, db))
     assert not stale.exists()
 
     live = lock_add(repository, now)
     assert "locked exclusively by PID 7 on elsewhere" in fails(swarm, "m1", "backup", "run", "db")
     ok(swarm, "m1", "backup", "restore", "db")
+    live.rename(swarm.base / "lock")  # it must still exist
+
+
+def test_the_lock_of_a_host_whose_clock_is_behind_is_respected(swarm, repository, db):
+    live = lock_add(repository, datetime.now(timezone.utc) - timedelta(minutes=55))
+    assert "locked exclusively by PID 7 on elsewhere" in fails(swarm, "m1", "backup", "run", "db")
     live.rename(swarm.base / "lock")  # it must still exist
 
 

@@ -36,7 +36,7 @@ def test_a_lock_postpones_only_retention_until_it_expires(swarm, repository, db)
     error = fails(swarm, "m1", "backup", "check")
     assert "by PID 7 on elsewhere" in error and "s ago" in error and "30 minutes" in error
 
-    stale = lock_add(repository, now - timedelta(minutes=31), exclusive=False)
+    stale = lock_add(repository, now - timedelta(minutes=91), exclusive=False)
     lock.unlink()
     last = db.back_up("second")
     wait_for("retention", lambda: [s["ID"] for s in snapshots(swarm, "m1", "db")] == [last], LONG_S)

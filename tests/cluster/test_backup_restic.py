@@ -257,7 +257,7 @@ def test_a_backup_does_without_a_parent_that_is_forgotten_after_its_listing(swar
 
 
 def test_a_stale_lock_is_removed_and_a_live_one_is_named_in_plain_text(swarm, db, repository):
-    stale = lock_add(repository, datetime.now(timezone.utc) - timedelta(minutes=31))
+    stale = lock_add(repository, datetime.now(timezone.utc) - timedelta(minutes=91))
     back_up(swarm, db, "first")
     assert not stale.exists()
     lock_add(repository, datetime.now(timezone.utc))

@@ -8,6 +8,7 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_access.h"
 #include "agent/mover/tools/restic_cache.h"
+#include "agent/mover/tools/restic_lock.h"
 #include "agent/mover/tools/restic_report.h"
 #include "agent/tool/tool.h"
 #include "agent/volume/mount_call.h"
@@ -27,14 +28,14 @@
 #define LOCKS_UNSEEN                                                                        \
 	"the server has answered the listing of locks with 404; check it and any proxy in " \
 	"front of it"
-#define RELEASE_POLL_MS 1000
+#define CLEANUP_POLL_MS 1000
 #define TEXT_FILE(target, text)                              \
 	{                                                    \
 		(target), (text), strlen(str_or_empty(text)) \
 	}
 
 enum restic_step {
-	STEP_IDENTIFY, /* `cat config`, before a command that does not use the cache */
+	STEP_IDENTIFY, /* `cat config`, before a command that the cache would not stop in time */
 	STEP_COMMAND,
 	STEP_UNLOCK,
 };
@@ -62,9 +63,10 @@ struct restic {
 	char last_message[LIMIT_TOOL_ERRORS]; /* of the step; retries repeat it */
 	bool abandoned;                       /* the step was killed in order to repeat it */
 	bool aborted;                         /* `prune` was killed before it deleted anything */
-	bool lock_left;                       /* the command was killed, maybe with its lock */
-	unsigned repeats;                     /* of the command, after a failure that may pass */
-	unsigned ssh_repeats;                 /* of steps whose ssh has failed without a message */
+	bool reporting;       /* the step has printed a line, so it removes its lock on SIGINT */
+	bool lock_left;       /* the command was killed, maybe with its lock */
+	unsigned repeats;     /* of the command, after a failure that may pass */
+	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
 
 	uv_timer_t timer; /* for the next step, or else for the deadline */
 	uint64_t deadline_ms, lock_deadline_ms, delay_ms;
@@ -77,7 +79,7 @@ static struct restic *runs; /* all that have not ended */
 
 static void restic_step_start(struct restic *r);
 static void restic_prepare_start(struct restic *r);
-static void release_start(const struct restic *killed);
+static void cleanup_start(const struct restic *killed);
 
 /* ---- The end ---- */
 
@@ -86,10 +88,11 @@ static void restic_on_closed(uv_handle_t *handle)
 	struct restic *r = container_of(handle, struct restic, timer);
 
 	DL_DELETE(runs, r);
+	/* After the other errors, the repository is the wrong one or does not respond. */
+	if (r->lock_left && (r->err.code == -ECANCELED || r->err.code == -EBUSY))
+		cleanup_start(r);
 	if (r->stalled.code)
 		r->err = r->stalled;
-	if (r->lock_left && r->err.code)
-		release_start(r);
 	r->command.done(r->command.arg, r->err.code, &r->collected, &r->err);
 	engine_release(r->engine);
 	table_done(&repository_table, &r->repository);
@@ -123,7 +126,7 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 		{-ESTALE, "it is not the repository for which backups were enabled; check the "
 			  "location, or run `shoal backup enable` again"},
 		{-EBUSY, "it is locked; try again when the lock's holder has ended or, if that has "
-			 "crashed, when the lock is 30 minutes old"},
+			 "crashed, in 30 minutes"},
 		{-ENODATA, "some files could not be read"},
 		{-ETIMEDOUT, "it does not respond in time; check the server and the network"},
 		{-EMSGSIZE, "the output is too long"},
@@ -144,20 +147,11 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 			      why, *detail ? ": " : "", detail);
 }
 
-static bool restic_is_release(const struct restic *r)
-{
-	return str_same(r->args.v[0], "unlock");
-}
-
 static void restic_stop(struct restic *r, int code)
 {
 	if (uv_is_closing((uv_handle_t *)&r->timer))
 		return;
 	restic_fail(r, code, "");
-	/* After the other errors, the repository is the wrong one or does not respond. */
-	if (code == -ECANCELED || code == -EBUSY)
-		r->lock_left |= r->tool && r->step == STEP_COMMAND && !r->command.read_only &&
-				!restic_is_release(r);
 	if (r->tool)
 		tool_kill(r->tool);
 	else if (!r->preparing)
@@ -192,13 +186,21 @@ static void restic_on_timer(uv_timer_t *timer)
 		restic_step_start(r);
 }
 
-/* Schedules the removal of stale locks, which is followed by another attempt. */
+/* Returns whether the lock that the step has run into is stale. Without details, restic decides. */
+static bool lock_is_removable(const struct restic *r)
+{
+	return holder_has_ended(r) || !*r->report.lock_id ||
+	       restic_lock_is_stale(r->report.lock_id, r->report.lock_age_s);
+}
+
+/* Schedules another attempt, after the removal of stale locks if it has met one. */
 static void restic_lock_wait(struct restic *r, const char *errors)
 {
 	uint64_t now = clock_mono_ms(), delay = r->delay_ms + random_u64() % (r->delay_ms / 4 + 1);
 	uint64_t usual = (uint64_t)timer_ms(TIMER_RESTIC_LOCK, LIMIT_RESTIC_LOCK_S * 1000);
 	struct err why = ERR_INIT;
 
+	r->step = lock_is_removable(r) ? STEP_UNLOCK : STEP_COMMAND;
 	if (!r->lock_deadline_ms)
 		r->lock_deadline_ms =
 			now + (r->command.lock_wait_ms ? r->command.lock_wait_ms : usual);
@@ -207,24 +209,28 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 		restic_end(r);
 		return;
 	}
-	r->step = STEP_UNLOCK;
 	r->delay_ms = MIN_OF(2 * r->delay_ms + 1000, LIMIT_RESTIC_RETRY_S * 1000u);
 	(void)uv_timer_start(&r->timer, restic_on_timer, delay, 0);
 	(void)err_set(&why, -EBUSY,
-		      "waiting for the repository, whose lock expires after 30 minutes if its "
+		      "waiting for the repository, whose lock expires within 30 minutes if its "
 		      "holder has ended: %s",
 		      errors);
 	if (delay && r->command.waiting)
 		r->command.waiting(r->command.arg, &why);
 }
 
-static void release_on_done(void *arg, int status, struct buf *output, const struct err *e)
+static bool restic_is_cleanup(const struct restic *r)
+{
+	return str_same(r->args.v[0], "unlock");
+}
+
+static void cleanup_on_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	/* If it has failed, the lock expires like that of a crashed node. */
 }
 
-/* Nobody cancels a release, so it polls whether the daemon waits for it in order to exit. */
-static void release_on_timer(uv_timer_t *timer)
+/* Nobody cancels a cleanup, so it polls whether the daemon waits for it in order to exit. */
+static void cleanup_on_timer(uv_timer_t *timer)
 {
 	struct restic *r = container_of(timer, struct restic, timer);
 
@@ -233,15 +239,15 @@ static void release_on_timer(uv_timer_t *timer)
 }
 
 /*
- * Starts a release: a run that removes the lock of a killed one, whose caller does not wait for it.
+ * Starts a cleanup: a run that removes the lock of a killed one, whose caller does not wait for it.
  * restic 0.14 leaves its lock if it is interrupted within 200 ms after storing it.
  */
-static void release_start(const struct restic *killed)
+static void cleanup_start(const struct restic *killed)
 {
 	const struct restic_command unlock = {.repository = &killed->repository,
 					      .args = (const char *[]){"unlock", NULL},
 					      .timeout_ms = LIMIT_RESTIC_RELEASE_MS,
-					      .done = release_on_done};
+					      .done = cleanup_on_done};
 
 	memcpy(engine_restic_run(killed->engine, &unlock)->holder, killed->host,
 	       sizeof killed->host);
@@ -345,6 +351,7 @@ static void restic_on_output_line(void *arg, char *line)
 {
 	struct restic *r = arg;
 
+	r->reporting = true;
 	r->command.line(r->command.arg, line);
 }
 
@@ -400,6 +407,10 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 
 	r->tool = NULL;
 	(void)uv_timer_stop(&r->timer);
+	if (r->step == STEP_COMMAND && exit_status < 0 && !r->reporting)
+		r->lock_left = !r->command.read_only && !restic_is_cleanup(r);
+	else if (r->step == STEP_UNLOCK && status == 0 && str_same(r->holder, r->host))
+		r->lock_left = false;
 	if (report->corrupt || status == -EIO)
 		restic_cache_distrust();
 	if (r->stalled.code) {
@@ -503,7 +514,7 @@ static void restic_step_start(struct restic *r)
 {
 	const int64_t stall_s = r->access.path ? LIMIT_RESTIC_PATH_STALL_S : LIMIT_RESTIC_STALL_S;
 	const bool own_lock =
-		(r->step == STEP_UNLOCK || restic_is_release(r)) && holder_has_ended(r);
+		(r->step == STEP_UNLOCK || restic_is_cleanup(r)) && holder_has_ended(r);
 	struct tool_config c = {.program = TOOL_RESTIC,
 				.args = r->step == STEP_UNLOCK
 						? (const char *[]){"unlock", NULL}
@@ -523,7 +534,7 @@ static void restic_step_start(struct restic *r)
 	uint64_t now = clock_mono_ms();
 
 	r->report = (struct restic_report){.args = &r->args};
-	r->abandoned = false;
+	r->abandoned = r->reporting = false;
 	*r->last_message = '\0';
 	if (r->step == STEP_COMMAND) {
 		buf_reset(&r->collected);
@@ -539,8 +550,8 @@ static void restic_step_start(struct restic *r)
 	}
 	if (r->err.code || restic_tool_start(r, &c) < 0)
 		restic_end(r);
-	else if (restic_is_release(r))
-		(void)uv_timer_start(&r->timer, release_on_timer, RELEASE_POLL_MS, RELEASE_POLL_MS);
+	else if (restic_is_cleanup(r))
+		(void)uv_timer_start(&r->timer, cleanup_on_timer, CLEANUP_POLL_MS, CLEANUP_POLL_MS);
 	else if (r->command.timeout_ms)
 		(void)uv_timer_start(&r->timer, restic_on_timer,
 				     r->deadline_ms - MIN_OF(now, r->deadline_ms), 0);
@@ -572,7 +583,7 @@ static void restic_prepare_start(struct restic *r)
 {
 	r->job = (struct job){.run = r->err.code ? NULL : restic_prepare,
 			      .done = restic_on_prepared};
-	r->alone = runs == r && !r->next;
+	r->alone = runs == r && !r->next && !restic_is_cleanup(r);
 	r->preparing = true;
 	engine_job_start(r->engine, &r->job, JOB_THREAD);
 }
@@ -603,6 +614,7 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 {
 	struct restic *r = xmalloc(sizeof *r);
 	struct repository repository = *c->repository;
+	bool identify = str_is_one_of(c->args[0], (const char *[]){"check", "unlock", NULL});
 
 	*r = (struct restic){.engine = engine,
 			     .command = *c,
@@ -611,7 +623,7 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 			     .input = -1,
 			     .output = -1,
 			     .collected = BUF_SECRET(c->output_max),
-			     .step = str_same(c->args[0], "check") ? STEP_IDENTIFY : STEP_COMMAND,
+			     .step = identify ? STEP_IDENTIFY : STEP_COMMAND,
 			     .deadline_ms =
 				     c->timeout_ms ? clock_mono_ms() + c->timeout_ms : UINT64_MAX};
 	if (c->password.n) {

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/str.h"
 
 #define EXIT_INCOMPLETE 3
@@ -168,10 +169,16 @@ void restic_report_add(struct restic_report *r, char *line)
 {
 	const char *lock = strstr(line, "by PID ");
 	int cause = cause_parse(line);
+	char age[32];
+	int64_t age_ns;
 
 	r->cause = cause ? cause : r->cause;
 	if (lock)
 		(void)sscanf(lock, "by PID %*s on %63s", r->holder);
+	if (sscanf(line, "lock was created at %*s %*s (%31s", age) == 1 &&
+	    duration_parse(age, &age_ns) == 0)
+		r->lock_age_s = age_ns / 1000000000;
+	(void)id_follows(line, "storage ID ", r->lock_id);
 	(void)id_follows(line, "unable to open cache: mkdir /cache/", r->uncached);
 	r->open_failures += str_has_prefix(line, "Stat(<config/") && strstr(line, RETRYING);
 	r->corrupt |= str_has_suffix(line, "invalid data returned");

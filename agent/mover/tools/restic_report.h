@@ -18,6 +18,8 @@ struct restic_report {
 	const struct strs *args; /* of the command; borrowed. It may end with NULL */
 	int cause;               /* the status (engine_restic.h) that a message stands for, or 0 */
 	char holder[RESTIC_HOST_BYTES];         /* the host name in a lock that it has run into */
+	char lock_id[RESTIC_SHORT_ID_LEN + 1];  /* that lock's storage ID */
+	int64_t lock_age_s;                     /* by this host's clock */
 	char uncached[RESTIC_SHORT_ID_LEN + 1]; /* a repository whose cache it could not create */
 	unsigned open_failures; /* attempts to find the repository that it will repeat */
 

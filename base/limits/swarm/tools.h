@@ -15,6 +15,9 @@
 #define LIMIT_RESTIC_STALL_S 60        /* that interval for a server */
 #define LIMIT_RESTIC_PATH_STALL_S 900  /* and for a path, where deleting files reads nothing */
 #define LIMIT_RESTIC_LOCK_S 2100       /* wait for a lock; to restic, one is stale after 1800 s */
+#define LIMIT_RESTIC_LOCK_SKEW_S 3600  /* how far the clock of a lock's holder may be behind */
+#define LIMIT_RESTIC_LOCK_WATCH_S 600  /* until an unchanged lock is known to have no holder */
+#define LIMIT_RESTIC_LOCKS_WATCHED 256 /* such locks; the one seen first is forgotten */
 #define LIMIT_RESTIC_RELEASE_MS 20000  /* time for removing the lock of a run that was killed */
 #define LIMIT_RESTIC_RETRY_S 60        /* the longest delay between two attempts to get it */
 #define LIMIT_RESTIC_SSH_REPEATS 8u    /* attempts to learn why ssh has failed */

@@ -116,6 +116,18 @@ static void test_exit_statuses_and_older_messages_give_the_same_codes(void **sta
 		-EIO);
 }
 
+static void test_a_locks_age_and_id_are_read(void **state)
+{
+	(void)outcome("prune", NULL,
+		      EXIT_ERROR(11,
+				 "repository is already locked by PID 2 on a by root\\nlock was "
+				 "created at 2027-01-04 12:27:22 (1h1m3.744175377s ago)\\nstorage "
+				 "ID 18ae6652"),
+		      11);
+	assert_int_equal(report.lock_age_s, 3663);
+	assert_string_equal(report.lock_id, "18ae6652");
+}
+
 static void test_json_errors_are_read_and_shown_as_text(void **state)
 {
 	assert_int_equal(
@@ -166,6 +178,7 @@ int main(void)
 		TEST(test_a_named_snapshot_that_does_not_exist_is_no_omission),
 		TEST(test_a_refused_removal_fails_whatever_the_exit_status),
 		TEST(test_exit_statuses_and_older_messages_give_the_same_codes),
+		TEST(test_a_locks_age_and_id_are_read),
 		TEST(test_json_errors_are_read_and_shown_as_text),
 		TEST(test_the_location_leaves_room_for_the_reason),
 		TEST(test_an_error_about_a_file_may_lack_its_reason),

@@ -1,9 +1,10 @@
 /*
- * The time for removing the lock of a killed restic. The program itself is replaced.
+ * The times for removing restic's locks. The program itself is replaced.
  */
 #include "unit/limits/rig.h"
 
 #include "agent/engine/engine_restic.h"
+#include "agent/mover/tools/restic_lock.h"
 #include "agent/tool/tool.h"
 #include "base/limits/swarm/tools.h"
 
@@ -83,6 +84,8 @@ static void backup_cancel(void)
 	assert_int_equal(result.code, -ECANCELED);
 	killed = false;
 	job->done(job);
+	assert_string_equal(verb, "config");
+	tool.done(tool.arg, 0, "");
 	assert_string_equal(verb, "unlock");
 }
 
@@ -116,12 +119,35 @@ static void a_release_delays_the_daemons_exit_by_a_second(void **state)
 	finish();
 }
 
+static void a_lock_is_stale_if_no_clock_explains_its_age_or_it_stays_unchanged(void **state)
+{
+	const int64_t stale_s = 1800, certain_s = stale_s + LIMIT_RESTIC_LOCK_SKEW_S;
+	char id[9];
+
+	assert_int_equal(uv_loop_init(&loop), 0);
+	clock_stop();
+	assert_false(restic_lock_is_stale("aaaaaaaa", certain_s - 1));
+	assert_true(restic_lock_is_stale("aaaaaaaa", certain_s));
+	assert_after(&loop, LIMIT_RESTIC_LOCK_WATCH_S * 1000, 0,
+		     restic_lock_is_stale("aaaaaaaa", stale_s));
+	assert_false(restic_lock_is_stale("aaaaaaaa", stale_s - 1));
+	for (unsigned i = 1; i <= LIMIT_RESTIC_LOCKS_WATCHED; i++) {
+		assert_true(restic_lock_is_stale("aaaaaaaa", stale_s));
+		(void)snprintf(id, sizeof id, "%08x", i);
+		assert_false(restic_lock_is_stale(id, stale_s));
+	}
+	assert_false(restic_lock_is_stale("aaaaaaaa", stale_s));
+	assert_int_equal(uv_loop_close(&loop), 0);
+	clock_resume();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_release_of_a_stalled_commands_lock_is_given_up),
 		TEST(the_release_of_a_cancelled_commands_lock_is_given_up),
 		TEST(a_release_delays_the_daemons_exit_by_a_second),
+		TEST(a_lock_is_stale_if_no_clock_explains_its_age_or_it_stays_unchanged),
 	};
 
 	return RUN_TESTS(tests);
