@@ -53,6 +53,8 @@ def hub_connect(swarm, node, directory):
     resolver, settings = directory / "resolv.conf", swarm.dir / node / "daemon.json"
     resolver.write_text(f"nameserver {HUB}\n")
     swarm.inside(node, "mount", "--bind", str(resolver), "/etc/resolv.conf")
+    if swarm.get(node, "/info").get("NoProxy") == HUB:  # The file must not repeat a flag.
+        return
     settings.write_text(json.dumps({**json.loads(settings.read_text()), "no-proxy": HUB}))
     os.kill(int((swarm.dir / node / "process").read_text().split()[0]), signal.SIGHUP)
     wait_for(f"{node}'s new settings", lambda: swarm.get(node, "/info").get("NoProxy") == HUB)
