@@ -223,7 +223,7 @@ def exposure(swarm):
     run(host(swarm, "w1"), "nft", "add table ip filter; add chain ip filter DOCKER-USER { drop; }")
     try:
         eventually("a warning about the port", is_reported)
-        swarm.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1,10.200.0.0/16"}})
+        swarm.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1"}})
         eventually("the end of the warning", lambda: not is_reported())
     finally:
         swarm.update("m1", "/swarm", {"ServiceDefaults": {}})
