@@ -12,6 +12,7 @@
 
 #include "agent/engine/run_dir.h"
 #include "base/file.h"
+#include "base/str.h"
 #include "runtime/container/shim/shim_client.h"
 
 #define RECORD "data-root"
@@ -73,6 +74,13 @@ static int root_user_check(const char *parent, const char *id, const char *recor
 	former = recorded ? xstrdup(recorded) : root_of_shim(dir);
 	if (!recorded && runs_on_root(id, former, data_root))
 		return 0;
+	if (str_same(former, data_root))
+		return err_set(e, -EAGAIN,
+			       "running containers were started with another data root: %.100s or "
+			       "its directory `volumes` or `containers` has since been replaced or "
+			       "mounted over. Undo that and restart shoald; or, to keep it, run "
+			       "`systemctl stop shoal.slice`, copy any data again and start shoald",
+			       data_root);
 	return err_set(e, -EAGAIN,
 		       "running containers were started with another data root, which was at "
 		       "%.100s, and still write to it. Put the data-root setting or the directory "

@@ -216,7 +216,7 @@ def test_disk_over_the_root_stops_the_daemon_and_loses_nothing(host):
     host.await_exit()
     assert (early / "shim.sock").exists()
     host.start()
-    host.await_waiting("started with another data root")
+    host.await_waiting("has since been replaced or mounted over")
     os.kill(int((early / "shim.pid").read_text()), signal.SIGTERM)
     assert host.secrets() == ["kept"]
     assert host.call("POST", PRUNE_ALL)["VolumesDeleted"] == []
