@@ -63,9 +63,19 @@ const struct histogram *manager_write_latency(const struct manager *m)
 	return replica_write_latency(m->replica);
 }
 
+/* The kernel keeps the streams of a hung daemon open. Without a leader, a node's state is old. */
+static bool manager_is_hung(struct manager *m, const char *node)
+{
+	const struct node *n = store_node(manager_store(m), node);
+
+	return n && n->status.state == NODE_DOWN && manager_leader(m) &&
+	       raft_link_is_silent(m->link, node);
+}
+
 enum node_reachability manager_reachability(struct manager *m, const char *node)
 {
-	if (strcmp(node, m->node) == 0 || raft_link_is_up(m->link, node))
+	if (strcmp(node, m->node) == 0 ||
+	    (raft_link_is_up(m->link, node) && !manager_is_hung(m, node)))
 		return REACHABILITY_REACHABLE;
 	return REACHABILITY_UNREACHABLE;
 }

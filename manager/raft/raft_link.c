@@ -448,6 +448,15 @@ bool raft_link_is_up(const struct raft_link *l, const char *node)
 	return p && (dialer_stream(&p->dialer) || (p->in && stream_is_open(p->in)));
 }
 
+bool raft_link_is_silent(const struct raft_link *l, const char *node)
+{
+	const struct peer *p = link_peer_find(l, node);
+	const struct stream *out = p ? dialer_stream(&p->dialer) : NULL;
+
+	return !(out && stream_idle_ms(out) < LIMIT_RAFT_DEAD_MS) &&
+	       !(p && p->in && stream_idle_ms(p->in) < LIMIT_RAFT_DEAD_MS);
+}
+
 const char *raft_link_lost(const struct raft_link *l, const char *node, const struct err **ret)
 {
 	const struct peer *p = node ? link_peer_find(l, node) : NULL;

@@ -241,6 +241,24 @@ def test_retries_slow_down_but_do_not_end(make_cluster, monkeypatch):
 
 
 @pytest.mark.slow
+def test_a_hung_manager_is_unreachable(make_cluster):
+    def reachability(via):
+        return swarm.get(via, f"/nodes/{hung_id}")["ManagerStatus"]["Reachability"]
+
+    swarm = make_cluster(3, 0)
+    hung, *others = sorted({"m1", "m2", "m3"}, key=swarm.leader().__eq__)
+    hung_id = swarm.node_id(hung)
+    swarm.fast_heartbeats("m1")
+    swarm.tool("pause", hung)
+    for via in others:
+        wait_for(f"it is unreachable from {via}", lambda: reachability(via) == "unreachable")
+        wait_for("the warning", lambda: "loses the quorum" in run(swarm, "status", node=via).stdout)
+    swarm.tool("resume", hung)
+    for via in others:
+        wait_for(f"it is reachable from {via}", lambda: reachability(via) == "reachable")
+
+
+@pytest.mark.slow
 def test_the_webhook_survives_the_leader_and_reports_a_lost_quorum(make_cluster, tmp_path):
     swarm = make_cluster(3, 0)
     (tmp_path / "key").write_text(KEY + "\n")
