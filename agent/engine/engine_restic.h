@@ -70,7 +70,10 @@ struct restic_command {
 int engine_restic_check(const struct repository *r, struct err *e);
 /* Adds the arguments of `backup` that record a recent time by this host's clock and uptime. */
 void engine_restic_date_add(struct strs *args, int64_t taken_ns);
-/* Starts the command, and holds the engine until `done`. Cancel it before closing the engine. */
+/*
+ * Starts the command, and holds the engine until `done`. Cancel it before closing the engine. The
+ * removal of its lock may then hold the engine for a few seconds more.
+ */
 struct restic *engine_restic_run(struct engine *engine, const struct restic_command *c);
 /* Ends the run early. `done` is still called, with 0 if the command has succeeded anyway. */
 void engine_restic_cancel(struct restic *r);

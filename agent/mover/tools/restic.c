@@ -65,6 +65,7 @@ struct restic {
 	bool aborted;                         /* `prune` was killed before it deleted anything */
 	bool reporting;       /* the step has printed a line, so it removes its lock on SIGINT */
 	bool lock_left;       /* the command was killed, maybe with its lock */
+	bool lock_doubtful;   /* it has met a lock that only restic takes for stale */
 	unsigned repeats;     /* of the command, after a failure that may pass */
 	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
 
@@ -89,7 +90,8 @@ static void restic_on_closed(uv_handle_t *handle)
 
 	DL_DELETE(runs, r);
 	/* After the other errors, the repository is the wrong one or does not respond. */
-	if (r->lock_left && (r->err.code == -ECANCELED || r->err.code == -EBUSY))
+	if (r->lock_left && !r->lock_doubtful &&
+	    (r->err.code == -ECANCELED || r->err.code == -EBUSY))
 		cleanup_start(r);
 	if (r->stalled.code)
 		r->err = r->stalled;
@@ -201,6 +203,7 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 	struct err why = ERR_INIT;
 
 	r->step = lock_is_removable(r) ? STEP_UNLOCK : STEP_COMMAND;
+	r->lock_doubtful |= r->step == STEP_COMMAND && r->report.lock_age_s >= RESTIC_STALE_S;
 	if (!r->lock_deadline_ms)
 		r->lock_deadline_ms =
 			now + (r->command.lock_wait_ms ? r->command.lock_wait_ms : usual);
@@ -360,6 +363,7 @@ static void restic_on_prune_line(void *arg, char *line)
 {
 	struct restic *r = arg;
 
+	r->reporting = true;
 	if (!restic_line_reports_no_snapshots(line))
 		return;
 	r->aborted = r->report.unlisted = true;
@@ -407,7 +411,8 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 
 	r->tool = NULL;
 	(void)uv_timer_stop(&r->timer);
-	if (r->step == STEP_COMMAND && exit_status < 0 && !r->reporting)
+	if (r->step == STEP_COMMAND && exit_status < 0 &&
+	    (!r->reporting || r->aborted || exit_status == -ETIMEDOUT))
 		r->lock_left = !r->command.read_only && !restic_is_cleanup(r);
 	else if (r->step == STEP_UNLOCK && status == 0 && str_same(r->holder, r->host))
 		r->lock_left = false;

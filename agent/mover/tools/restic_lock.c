@@ -11,8 +11,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-#define RESTIC_STALE_S 1800 /* the age at which `restic unlock` removes a lock */
-
 static struct sighting {
 	char id[RESTIC_SHORT_ID_LEN + 1];
 	uint64_t first_ms;

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define RESTIC_STALE_S 1800 /* the age at which `restic unlock` removes a lock */
+
 /*
  * Records that a command has run into the lock with this storage ID and age, and returns whether
  * its holder has ended. Use it on the event loop.

@@ -106,6 +106,23 @@ static void the_release_of_a_cancelled_commands_lock_is_given_up(void **state)
 	finish();
 }
 
+static void a_lock_that_only_looks_stale_is_not_removed_after_a_cancellation(void **state)
+{
+	char lines[][80] = {"repository is already locked exclusively by PID 7 on elsewhere",
+			    "lock was created at 2027-01-04 12:27:22 (40m0s ago)",
+			    "storage ID 18ae6652"};
+	struct restic *r = run("backup");
+
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+		tool.error_line(tool.arg, lines[i]);
+	*verb = '\0';
+	tool.done(tool.arg, 1, "");
+	LOOP_UNTIL(&loop, *verb);
+	assert_string_equal(verb, "backup");
+	engine_restic_cancel(r);
+	finish(); /* Another run would still hold the engine. */
+}
+
 static void on_idle(struct engine *closing)
 {
 }
@@ -146,6 +163,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_release_of_a_stalled_commands_lock_is_given_up),
 		TEST(the_release_of_a_cancelled_commands_lock_is_given_up),
+		TEST(a_lock_that_only_looks_stale_is_not_removed_after_a_cancellation),
 		TEST(a_release_delays_the_daemons_exit_by_a_second),
 		TEST(a_lock_is_stale_if_no_clock_explains_its_age_or_it_stays_unchanged),
 	};
