@@ -180,8 +180,11 @@ def test_files_outlive_a_manager_that_fails_right_after_their_deployment(swarm):
 
 
 @pytest.mark.slow
-def test_the_managers_confirm_the_most_sources_of_a_stack_with_the_longest_name(swarm):
+def test_the_managers_confirm_the_most_sources_of_a_stack_with_the_longest_name(make_cluster, monkeypatch):
     """LIMIT_SHIP_SOURCES, and a network name of 63 characters. The second time, each manager has them all."""
+    monkeypatch.delenv("SHOAL_TEST_TIMERS")  # On a busy host, the first uploads would expire before the last.
+    swarm = make_cluster(3, 0, "--image-sharing=off")
+    all_vote(swarm)
     stack, files = "s" * 55, {f"file{n}": str(n) for n in range(100)}
     for _ in range(2):
         root = swarm.base / "project"
