@@ -12,6 +12,7 @@ import resources
 import trend
 from soaklib import CYCLE, LONG_LIVED, SoakCluster
 from steps import STEPS
+from steps_swarm import access, sign_in
 from swarmlib import TOP
 from waiting import let_pass
 
@@ -20,6 +21,7 @@ OUTPUT = Path(os.environ.get("SHOAL_SOAK_OUTPUT", TOP / "build/soak"))
 CPU_SHARE = 0.25
 SETTLE_S = 2
 FAILURES_MAX = 10
+AUDIT_FILL_ROUNDS = 90  # Each adds three callers, and the shortened log has 256 records.
 # Each phase's name, its share of the run, and its least number of cycles.
 PHASES = (("warm-up", 0.2, 3), ("elections", 0.3, 1), ("one leader", 0.5, 2))
 
@@ -60,8 +62,16 @@ class Soak:
                     sample=sample)
         let_pass(max(0, began + (self.meter.seconds() - cpu) / CPU_SHARE - time.monotonic()), "the pace of the run")
 
+    def fill_audit_log(self):
+        """A new caller's records displace those of the busiest one, and are larger. That must end before any sample."""
+        for _ in range(AUDIT_FILL_ROUNDS):
+            self.attempt(access)
+            self.attempt(sign_in)
+        self.attempt(SoakCluster.sweep)
+
     def run(self):
         end = self.began
+        self.fill_audit_log()
         for phase, share, least in PHASES:
             end += share * SECONDS
             for cycles in itertools.count(1):
