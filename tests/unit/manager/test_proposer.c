@@ -48,6 +48,7 @@ struct note {
 	bool done;
 	int status;
 	uint64_t version;
+	size_t applied; /* bytes of the state at its answer; another entry can follow at once */
 	char why[ERR_MSG_MAX];
 };
 
@@ -75,6 +76,7 @@ static void note_done(struct proposer_write *w, int status, uint64_t version, co
 	n->done = true;
 	n->status = status;
 	n->version = version;
+	n->applied = rig.nodes[0].state.len;
 	(void)snprintf(n->why, sizeof(n->why), "%s", e ? err_text(e) : "");
 	answered++;
 }
@@ -555,7 +557,7 @@ static size_t entry_bytes_beside_steps(size_t len, bool client)
 	wait_for(1);
 	assert_int_equal(note.status, 0);
 	assert_true(steps_left > 0); /* it has not waited for the controllers to finish */
-	return rig.nodes[0].state.len - (note.version - 1) * 1000;
+	return note.applied - (note.version - 1) * 1000;
 }
 
 static void a_write_without_a_client_shares_an_entry_with_busy_controllers(void **state)
