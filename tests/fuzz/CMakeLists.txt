@@ -30,6 +30,8 @@ function(shoal_replay target names slow)
 	target_sources(${target} PRIVATE driver.c)
 	target_compile_options(${target} PRIVATE ${SHOAL_TEST_OPTIONS})
 	target_link_libraries(${target} PRIVATE ${layers} PkgConfig::ARCHIVE)
+	# Otherwise libarchive would call the agent's archive_free() instead of its own.
+	target_link_options(${target} PRIVATE LINKER:--exclude-libs,libshoal_agent.a)
 	if(slow)
 		add_dependencies(all-unit-tests ${target})
 	else()
