@@ -133,7 +133,7 @@ class Site:
             node.power_on()
         for node in self.both:
             node.answer()
-            node.configure(node.name, [f"{node.address(4)}/24", f"{node.address(6)}/64"], [ROUTER, ROUTER6])
+            node.set_addresses(node.name, [f"{node.address(4)}/24", f"{node.address(6)}/64"], [ROUTER, ROUTER6])
 
     def wait(self, what, condition):
         return wait_for(what, condition, SLOW_S, 1, lambda: "\n".join(n.last_words()[-1900:] for n in self.both))

@@ -31,7 +31,7 @@ def get(path):
         return json.load(response)
 
 
-def configure(name, addresses, gateways):
+def set_addresses(name, addresses, gateways):
     """Gives the machine its name and addresses. The first gateway is its DNS server."""
     lines = [f"Address={a}" for a in addresses] + [f"Gateway={g}" for g in gateways]
     pathlib.Path("/etc/systemd/network/uplink.network").write_text(
