@@ -16,6 +16,34 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* Takes each line for one that the same process has printed. */
+static void messages_read(const char *text)
+{
+	const struct strs args = {.v = (char *[]){(char[]){"forget"}, (char[]){"01234567"}},
+				  .n = 2};
+	struct restic_report report = {.args = &args};
+	struct restic_findings findings = {0};
+	auto_buf description = BUF_INIT(ERR_MSG_MAX);
+	auto_free char *lines = xstrdup(text);
+
+	for (char *rest = lines; rest;) {
+		const char *line = strsep(&rest, "\n");
+		auto_free char *message = restic_line_text(line);
+
+		assert(strlen(message) <= strlen(line));
+		(void)restic_line_lacks_reason(line);
+		(void)restic_line_reports_no_snapshots(line);
+		if (!restic_report_trace_add(&report, line))
+			restic_report_add(&report, message);
+		restic_findings_add(&findings, line);
+	}
+	for (int exit_status = 1; exit_status <= 12; exit_status++)
+		assert(restic_report_status(&report, exit_status) < 0);
+	if (restic_report_status(&report, 0) == -EUCLEAN)
+		restic_report_describe(&report, &description);
+	(void)restic_findings_damage(&findings);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
@@ -24,13 +52,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	size_t len = strlen(text), url_len = strcspn(text, "\n");
 	const struct repository r = {.url = {(uint8_t *)text, url_len},
 				     .environment = {(uint8_t *)text + url_len, len - url_len}};
-	auto_free char *message = restic_line_text(text);
-	const struct strs args = {.v = (char *[]){(char[]){"forget"}}, .n = 1};
 
-	assert(strlen(message) <= len);
-	restic_report_add(&(struct restic_report){.args = &args}, message);
-	(void)restic_report_trace_add(&(struct restic_report){0}, text);
-	restic_findings_add(&(struct restic_findings){0}, text);
+	messages_read(text);
 	(void)restic_snapshots_parse((const char *)data, size, &list, NULL);
 	LIST_EACH (s, &list) {
 		assert(restic_id_is_valid(s->id) && (s == list.v || s[-1].time <= s->time));
