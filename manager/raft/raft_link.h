@@ -57,6 +57,5 @@ const char *raft_link_lost(const struct raft_link *l, const char *node, const st
 void raft_link_notify(struct raft_link *l);
 /* Returns whether a stream to or from `node` is open. */
 bool raft_link_is_up(const struct raft_link *l, const char *node);
-/* Returns whether `node` has sent nothing for LIMIT_RAFT_DEAD_MS, as is normal between followers.
- */
+/* Returns whether `node` has sent nothing for LIMIT_RAFT_DEAD_MS. Two followers are silent. */
 bool raft_link_is_silent(const struct raft_link *l, const char *node);
