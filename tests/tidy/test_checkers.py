@@ -397,11 +397,15 @@ def test_clang_tidy(tmp_path):
 
 
 @pytest.mark.parametrize("name, text, finding", [
-    (suppressions.FILE, "# libuv: it is harmless\nrace:job_run\n", "names no shared library"),
+    (suppressions.FILE, "# libuv: it is harmless\nrace:job_run\n", "names no library"),
+    (suppressions.FILE, "# libraft: it is harmless\nrace:^job_run$\n", "names no library"),
+    (suppressions.FILE, "# libraft: it is harmless\nrace:Uv\n", "names no library"),
+    (suppressions.FILE, "# libuv: it is harmless\nrace:^UvList$\n", "has no reason"),
     (suppressions.FILE, "# libuv: it is harmless\nrace:libssl.so\n", "has no reason"),
     (suppressions.FILE, "# libuv:\nrace:libuv.so\n", "has no reason"),
     ("base/a.c", "__lsan_ignore_object(p);\n", "base/a.c: suppresses")])
 def test_a_suppression_needs_a_library_and_a_reason(tmp_path, name, text, finding):
-    write(tmp_path, suppressions.FILE, "# libuv: it uses atomics\nrace:libuv.so.1\n")
+    write(tmp_path, suppressions.FILE, "# libuv: it uses atomics\nrace:libuv.so.1\n"
+                                       "# libraft: it traces\nrace:^UvList$\n")
     assert not suppressions.unexplained(tmp_path)
     one(suppressions.unexplained(write(tmp_path, name, text)), finding)
