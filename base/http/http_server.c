@@ -330,9 +330,8 @@ static void server_settle(struct http_server *s)
 	    (s->tls && http_tls_is_busy(s->tls)))
 		return;
 	s->stopped = true;
-	uv_poll_stop(&s->mhd_poll);
+	close_handle(s, (uv_handle_t *)&s->mhd_poll); /* before the library closes its descriptor */
 	MHD_stop_daemon(s->mhd);
-	close_handle(s, (uv_handle_t *)&s->mhd_poll);
 	close_handle(s, (uv_handle_t *)&s->gone_poll);
 	close_handle(s, (uv_handle_t *)&s->mhd_timer);
 	close_handle(s, (uv_handle_t *)&s->mhd_soon);

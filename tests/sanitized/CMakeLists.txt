@@ -11,6 +11,7 @@ add_dependencies(shoald planted-faults)
 
 if(SHOAL_RACES)
 	target_link_libraries(shoald PRIVATE sanitized-reports sanitized-descriptors)
+	target_link_options(shoald PRIVATE LINKER:--wrap=UvWriterClose)
 	target_link_libraries(shoal-unpack PRIVATE sanitized-reports)
 	return()
 endif()
