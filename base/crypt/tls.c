@@ -150,9 +150,12 @@ static bool ctx_identify(SSL_CTX *ctx, struct pkey *key, const struct certs *cha
 	for (size_t i = 1; i < chain->n; i++)
 		if (SSL_CTX_add1_chain_cert(ctx, chain->v[i]->x) != 1)
 			return false;
-	for (size_t i = 0; i < roots->n; i++)
+	for (size_t i = 0; i < roots->n; i++) {
+		/* OpenSSL caches the extensions on first use. Do that before threads share them. */
+		(void)X509_get_extension_flags(roots->v[i]->x);
 		if (X509_STORE_add_cert(store, roots->v[i]->x) != 1)
 			return false;
+	}
 	return true;
 }
 
