@@ -68,7 +68,7 @@ int epoll_ctl(int epoll, int operation, int fd, struct epoll_event *event)
 	if (!real)
 		*(void **)&real = dlsym(RTLD_NEXT, "epoll_ctl");
 	rc = real(epoll, operation, fd, event);
-	if (rc < 0 && errno == EBADF) {
+	if (rc < 0 && errno == EBADF && epoll >= 0 && fd >= 0) {
 		__sanitizer_report_error_summary("epoll_ctl() was called with a closed descriptor");
 		__sanitizer_print_stack_trace();
 		errno = EBADF;
