@@ -27,9 +27,10 @@
 #include "net/firewall/foreign_firewall.h"
 #include "runtime/container/jail/jail.h"
 
+/* It is small, because even a small swarm's numbers are spread up to LIMIT_MESH_NODES. */
 struct mesh_node {
-	unsigned entries; /* the table entries with this number */
-	bool changed;     /* since the last change began */
+	uint16_t entries : 15; /* the table entries with this number */
+	uint16_t changed : 1;  /* since the last change began */
 };
 
 struct mesh {
