@@ -21,7 +21,7 @@ OUTPUT = Path(os.environ.get("SHOAL_SOAK_OUTPUT", TOP / "build/soak"))
 CPU_SHARE = 0.25
 SETTLE_S = 2
 FAILURES_MAX = 10
-AUDIT_FILL_ROUNDS = 90  # Each adds three callers, and the shortened log has 256 records.
+AUDIT_FILL_ROUNDS = 256  # the records of each class of the shortened log; a round adds one anonymous record
 # Each phase's name, its share of the run, and its least number of cycles.
 PHASES = (("warm-up", 0.2, 3), ("elections", 0.3, 1), ("one leader", 0.5, 2))
 
@@ -63,7 +63,7 @@ class Soak:
         let_pass(max(0, began + (self.meter.seconds() - cpu) / CPU_SHARE - time.monotonic()), "the pace of the run")
 
     def fill_audit_log(self):
-        """A new caller's records displace those of the busiest one, and are larger. That must end before any sample."""
+        """Fills every class before the first sample, with new callers: their larger records displace the others."""
         for _ in range(AUDIT_FILL_ROUNDS):
             self.attempt(access)
             self.attempt(sign_in)
