@@ -27,7 +27,7 @@
 #include "net/firewall/foreign_firewall.h"
 #include "runtime/container/jail/jail.h"
 
-/* It is small, because even a small swarm's numbers are spread up to LIMIT_MESH_NODES. */
+/* Two bytes, because even a swarm of three nodes can use numbers up to LIMIT_MESH_NODES. */
 struct mesh_node {
 	uint16_t entries : 15; /* the table entries with this number */
 	uint16_t changed : 1;  /* since the last change began */
