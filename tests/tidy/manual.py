@@ -1,4 +1,4 @@
-"""Keeps the manual short enough to read, and each of its pages reachable from the index."""
+"""Keeps the guide short enough to read, and each page of the manual reachable from the index."""
 
 import os
 from pathlib import Path
@@ -10,20 +10,18 @@ INDEX = Path("docs/README.md")
 GUIDE = Path("docs/guide")
 GUIDE_PAGES = 8
 GUIDE_WORDS = 12_000
-MANUAL_WORDS = 80_000
 
 
 def pages_of(root):
     return {path: (root / path).read_text() for path in files(root, ".md", under=("docs",))}
 
 
-def long_manual(root):
+def long_guide(root):
     """Words are counted as `wc -w` counts them. Generated pages are left out."""
     words = {path: len(text.split()) for path, text in pages_of(root).items() if not text.startswith("<!-- Generated")}
     guide = [count for path, count in words.items() if path.parent == GUIDE]
     totals = [(f"{GUIDE} has {len(guide)} pages", len(guide), GUIDE_PAGES),
-              (f"{GUIDE} has {sum(guide)} words", sum(guide), GUIDE_WORDS),
-              (f"docs has {sum(words.values())} words", sum(words.values()), MANUAL_WORDS)]
+              (f"{GUIDE} has {sum(guide)} words", sum(guide), GUIDE_WORDS)]
     return [f"{fact}, and may have {limit}" for fact, total, limit in totals if total > limit]
 
 

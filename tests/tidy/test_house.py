@@ -31,7 +31,7 @@ CHECKERS = [
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
     messages.compared_messages,
     phases.phase_assignments, phases.live_booleans,
-    documents.astray, documents.same_names, manual.long_manual, manual.unreachable_pages,
+    documents.astray, documents.same_names, manual.long_guide, manual.unreachable_pages,
     pytests.own_waits, pytests.imported_tests, pytests.files_without_tests, timing.wall_time_bounds,
 ]
 
