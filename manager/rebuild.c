@@ -8,6 +8,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/snapshot_doubts.h"
 #include "manager/rules/stack_state.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/features.h"
@@ -40,7 +41,7 @@ bool snapshot_suits_slot(const struct store *s, const struct restic_snapshot *sn
 
 static bool service_keeps_nodes(const struct service *svc)
 {
-	return !svc->pending_delete && sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+	return !svc->pending_delete && service_sticky_mode(svc) == STICKY_ALWAYS;
 }
 
 /* Returns whether the snapshot was taken after an earlier state that a rebuild has restored. */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "model/allocation/port_index.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 
@@ -138,8 +139,7 @@ int control_canary_update(struct control *c, const struct service *old, struct s
 			return -EINVAL;
 		if (service_canary(s))
 			canary_warn(s, &c->answer->warnings);
-		else if (canary_count(&s->spec.labels, 1) &&
-			 sticky_mode_of(&old->spec.labels) != STICKY_OFF)
+		else if (canary_count(&s->spec.labels, 1) && service_sticky_mode(old) != STICKY_OFF)
 			strs_add(
 				&c->answer->warnings,
 				"this update starts no canaries, because the old tasks are sticky");

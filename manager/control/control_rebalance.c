@@ -3,6 +3,7 @@
  */
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 
@@ -11,7 +12,7 @@ static int rebalance_update_check(const struct service *svc, struct err *e)
 {
 	const struct update_status *u = svc->update_status;
 
-	if (sticky_mode_of(&svc->spec.labels) != STICKY_OFF)
+	if (service_sticky_mode(svc) != STICKY_OFF)
 		return err_set(e, -EINVAL,
 			       "service %s cannot be rebalanced: the label " STICKY_LABEL
 			       " keeps its tasks on their nodes",

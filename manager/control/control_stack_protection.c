@@ -9,6 +9,7 @@
 #include "manager/control/control_stack_impl.h"
 #include "manager/rules/service_protection.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/value/backup_labels.h"
 #include "model/value/sticky.h"
 
@@ -61,7 +62,7 @@ static const char *successor_find(const struct stack_change *x, const struct ser
 		bool protects = labels_protect_volumes(&spec->labels) ||
 				(old && labels_protect_volumes(&old->spec.labels));
 		int rank = str_same(spec->name, from->name) ? 3 : protects ? 2 : !old;
-		bool apart = old && sticky_mode_of(&old->spec.labels) != STICKY_ALWAYS &&
+		bool apart = old && service_sticky_mode(old) != STICKY_ALWAYS &&
 			     sticky_mode_of(&spec->labels) != STICKY_ALWAYS;
 
 		if (rank > best && !apart && spec->mode.replicated &&

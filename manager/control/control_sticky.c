@@ -17,6 +17,7 @@
 #include "manager/rules/stack_state.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -81,7 +82,7 @@ static void foreign_writer_warn(struct control *c, const struct service_spec *sp
 	const struct service *other;
 	struct store_search w;
 
-	store_search_start(&w, c->view, store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	store_search_start(&w, c->view, store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while (mounts_local_volume(&spec->task) && (other = store_search_next(&w))) {
 		const struct node *n =
 			store_node(c->view, str_or_empty(sticky_node(other->sticky, 1)));
@@ -223,8 +224,7 @@ void control_sticky_warn(struct control *c, const struct service *old, const str
 	const char *before = strmap_get(&old->spec.labels, STICKY_RESET_LABEL);
 
 	sources_warn(c, &old->spec, &s->spec);
-	if (rollback &&
-	    sticky_mode_of(&s->spec.labels) != sticky_mode_of(&old->previous_spec->labels))
+	if (rollback && service_sticky_mode(s) != sticky_mode_of(&old->previous_spec->labels))
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("service %s keeps the label " STICKY_LABEL ", because a rollback "
 				  "never moves a task away from its data: change it with an update",
@@ -282,7 +282,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 {
 	const struct slot_data *d = store_slot_data(s, svc->o.id, slot);
 	struct bytes data = service_slot_data(s, svc, slot, n->o.id);
-	bool waits = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+	bool waits = service_sticky_mode(svc) == STICKY_ALWAYS;
 	const struct mount *m = mounts_storing_data(&svc->spec.task);
 	const char *name = svc->spec.name, *host = hostname_of(n);
 	bool absent = node_volumes_state(s, n->o.id, &data) == VOLUMES_ABSENT;
@@ -363,8 +363,7 @@ void control_node_data_warn(struct control *c, const struct node *n, bool remove
 	struct store_walk w;
 	size_t count = 0;
 
-	store_search_start(&search, c->view,
-			   store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	store_search_start(&search, c->view, store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while (removed && (svc = store_search_next(&search)))
 		for (size_t i = 0; svc->sticky && !svc->pending_delete && i < svc->sticky->slots.n;
 		     i++)
@@ -413,7 +412,7 @@ static int slot_check(const struct store *s, const struct service *svc,
 			"cannot bind a slot of service %s: only replicated services have sticky "
 			"placement; use a constraint instead",
 			svc->spec.name);
-	if (sticky_mode_of(&svc->spec.labels) == STICKY_OFF)
+	if (service_sticky_mode(svc) == STICKY_OFF)
 		return err_set(
 			e, -EINVAL,
 			"cannot bind a slot of service %s: it has no sticky placement; add the "

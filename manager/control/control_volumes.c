@@ -17,6 +17,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/swarm/verification.h"
 #include "model/value/labels.h"
@@ -34,7 +35,7 @@ static int service_find(struct control *c, const struct control_request *r,
 	*ret = (const struct service *)o;
 	if ((*ret)->pending_delete)
 		return err_set(e, -ENOENT, "service %s not found", r->id);
-	if (!(*ret)->spec.mode.replicated || sticky_mode_of(&(*ret)->spec.labels) != STICKY_ALWAYS)
+	if (!(*ret)->spec.mode.replicated || service_sticky_mode(*ret) != STICKY_ALWAYS)
 		return err_set(
 			e, -EINVAL,
 			"the volumes of service %s cannot be copied: it must be a replicated "
@@ -276,8 +277,7 @@ static const struct service *sharer_find(const struct slot_request *x)
 	for (store_walk_kind(&w, x->c->view, KIND_SERVICE); n && (svc = store_walk_next(&w));)
 		if (svc != x->svc && !svc->pending_delete &&
 		    !(svc->one_off && svc->one_off->ended) &&
-		    sticky_mode_of(&svc->spec.labels) !=
-			    STICKY_ALWAYS && /* it waits for its own node */
+		    service_sticky_mode(svc) != STICKY_ALWAYS && /* it waits for its own node */
 		    slot_volumes_are_mounted(x->d, svc, &svc->spec.task, x->d->slot) &&
 		    scheduler_allows(&svc->spec.task, n))
 			return svc;

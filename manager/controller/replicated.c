@@ -7,6 +7,7 @@
  * down creates the successor in the same batch.
  */
 #include "manager/controller/replicated.h"
+#include "model/service/service_data.h"
 
 struct controller_replicated {
 	struct controller controller;
@@ -52,7 +53,7 @@ static void replicated_shrink(struct shrink *s, const struct slot_service *tasks
 			step->behind = true;
 			return;
 		}
-		s->by_number = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+		s->by_number = service_sticky_mode(svc) == STICKY_ALWAYS;
 		shrink_choose(s, excess);
 		s->replicas = want;
 		step->behind = s->n > 0; /* they may have been emptied while others were read */

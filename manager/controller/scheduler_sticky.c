@@ -13,6 +13,7 @@
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/value/labels.h"
 
 #define NAMED_NODES 3 /* nodes that an explanation lists */
@@ -20,7 +21,7 @@
 /* Bindings outlast the label while the update that removes it is open, as if it were `prefer`. */
 bool service_is_sticky(const struct service *svc)
 {
-	return svc->sticky || sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
+	return svc->sticky || service_sticky_mode(svc) != STICKY_OFF;
 }
 
 bool task_is_tied(const struct controller_step *step, const struct task *t)
@@ -202,8 +203,8 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 static const char *data_advice(const struct store *s, const struct service *svc,
 			       const struct task *t, const char *node)
 {
-	if (sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS ||
-	    !mounts_local_volume(&svc->spec.task) || !sticky_node(svc->sticky, t->slot))
+	if (service_sticky_mode(svc) != STICKY_ALWAYS || !mounts_local_volume(&svc->spec.task) ||
+	    !sticky_node(svc->sticky, t->slot))
 		return "";
 	if (node_id_is_ready(s, node))
 		return "`shoal service move` takes it elsewhere with its data. ";
@@ -335,7 +336,7 @@ static const char *slot_node_choose(const struct controller_step *step, const st
 		return id;
 	if (!id)
 		return claimed ? claimed : copy_choose(step, svc, t, why);
-	if (store_node(step->store, id) && sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS)
+	if (store_node(step->store, id) && service_sticky_mode(svc) == STICKY_ALWAYS)
 		(void)binding_is_doubtful(step->store, svc, spec, slot, why);
 	return id;
 }
@@ -371,7 +372,7 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		       const struct sched_group *g, const struct service *svc, const struct task *t)
 {
 	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
-	bool always = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+	bool always = service_sticky_mode(svc) == STICKY_ALWAYS;
 	bool bound = slot && slot->node && !slot->removed;
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	auto_buf doubt = BUF_INIT(SCHED_WHY_MAX);

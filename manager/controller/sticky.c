@@ -22,6 +22,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
+#include "model/service/service_data.h"
 
 #define KEPT_NS (LIMIT_STICKY_KEPT_DAYS * 24LL * 3600 * NS_PER_SEC)
 
@@ -178,7 +179,7 @@ static bool service_is_fresh(const struct store *s, const struct service *svc,
 static void bindings_inherit(const struct store *s, const struct service *svc,
 			     struct sticky_status *status)
 {
-	if (!store_count(s, KIND_BINDINGS) || sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS)
+	if (!store_count(s, KIND_BINDINGS) || service_sticky_mode(svc) != STICKY_ALWAYS)
 		return;
 	for (uint64_t slot = 1;
 	     slot <= MIN_OF(service_replicas(&svc->spec), (uint64_t)LIMIT_STICKY_SLOTS); slot++) {
@@ -210,7 +211,7 @@ static void bindings_inherit(const struct store *s, const struct service *svc,
 /* An update that removes the label keeps the bindings until it ends, because it may roll back. */
 static bool service_is_bound(const struct service *svc)
 {
-	return sticky_mode_of(&svc->spec.labels) != STICKY_OFF ||
+	return service_sticky_mode(svc) != STICKY_OFF ||
 	       (svc->sticky && !service_update_is_over(svc));
 }
 
@@ -292,7 +293,7 @@ static int64_t sticky_step(struct controller *controller, struct controller_step
 
 static void service_touch(struct controller *controller, const struct service *svc)
 {
-	if (svc && (svc->sticky || sticky_mode_of(&svc->spec.labels) != STICKY_OFF))
+	if (svc && (svc->sticky || service_sticky_mode(svc) != STICKY_OFF))
 		(void)idset_add(
 			&container_of(controller, struct controller_sticky, controller)->dirty,
 			svc->o.id);

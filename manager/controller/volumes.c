@@ -13,6 +13,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/stack_expiry.h"
 #include "manager/rules/maintenance.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/verification.h"
 #include "model/value/backup_labels.h"
@@ -273,9 +274,8 @@ static struct slot_data *slot_adopt(struct controller_volumes *c, const struct s
 	const struct cluster *cluster = store_cluster(x->store);
 
 	if (!x->svc || !labels_protect_volumes(&x->svc->spec.labels) ||
-	    sticky_mode_of(&x->svc->spec.labels) != STICKY_ALWAYS ||
-	    !sticky_node(x->svc->sticky, slot) || !cluster ||
-	    cluster->feature_level < FEATURE_SLOT_DATA)
+	    service_sticky_mode(x->svc) != STICKY_ALWAYS || !sticky_node(x->svc->sticky, slot) ||
+	    !cluster || cluster->feature_level < FEATURE_SLOT_DATA)
 		return NULL;
 	if (store_count(x->store, KIND_SLOT_DATA) < LIMIT_DATA_SLOTS)
 		return slot_data_new(x->store, x->svc, slot, x->step->now_ns);

@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "model/service/service_data.h"
 
 #define CHOOSE_AGAIN_NS (5 * NS_PER_SEC)
 
@@ -181,7 +182,7 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 		return err_set(e, -ENOENT, "the target node was removed");
 	if (operation_is_irrevocable(op))
 		return 0;
-	if (!x->svc || sticky_mode_of(&x->svc->spec.labels) != STICKY_ALWAYS)
+	if (!x->svc || service_sticky_mode(x->svc) != STICKY_ALWAYS)
 		return err_set(e, -ENOENT, "the service was removed, or is no longer sticky");
 	if (!str_same(op->from, sticky_node(x->svc->sticky, x->d->slot)))
 		return err_set(e, -ESTALE, "the slot was released or bound to another node");

@@ -13,6 +13,7 @@
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
@@ -55,7 +56,7 @@ static bool split_is_intended(const struct store *s, const struct service *svc,
 {
 	const struct node *here = store_node(s, t->node), *there = store_node(s, node);
 
-	return sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS &&
+	return service_sticky_mode(svc) == STICKY_ALWAYS &&
 	       (services_avoid_each_other(svc, other) ||
 		(here && there && !scheduler_allows(&svc->spec.task, there) &&
 		 !scheduler_allows(&other->spec.task, here)));
@@ -91,12 +92,11 @@ static struct split split_find(const struct store *s, const struct service *svc,
 
 	store_search_start(&w, s,
 			   stack ? store_range_stacks(KIND_SERVICE, stack)
-				 : store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+				 : store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while ((other = store_search_next(&w))) {
 		++*visits;
 		if (other != svc && other->sticky && !other->pending_delete &&
-		    sticky_mode_of(&other->spec.labels) == STICKY_ALWAYS &&
-		    other->spec.task.container &&
+		    service_sticky_mode(other) == STICKY_ALWAYS && other->spec.task.container &&
 		    str_same(strmap_get(&other->spec.labels, LABEL_STACK), stack) &&
 		    owner_examine(s, svc, t, other, &ret))
 			return (struct split){0};
@@ -115,7 +115,7 @@ static void split_report(const struct store *s, const struct service *svc, const
 			  "only its own.",
 			  node_id_name(s, x->task->node), owner, x->owner.slot, there, owner);
 	auto_free char *advice =
-		sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS
+		service_sticky_mode(svc) == STICKY_ALWAYS
 			? xstrdup("Merge the two copies, and then bind both slots to the node of "
 				  "the result with `shoal service bind`.")
 			: xasprintf(

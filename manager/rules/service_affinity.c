@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/store/store_index.h"
 #include "model/service/affinity.h"
+#include "model/service/service_data.h"
 #include "model/value/labels.h"
 
 static const struct service *affinity_target(const struct store *view,
@@ -99,7 +100,7 @@ static void rule_add(struct sched_rules *rules, const struct service *s, int kin
 	*rule = (struct sched_rule){
 		.kind = kind, .service = other ? other->o.id : NULL, .text = text};
 	if (kind != SCHED_AVOID || !other || strcmp(other->o.id, s->o.id) == 0 ||
-	    other->pending_delete || sticky_mode_of(&other->spec.labels) != STICKY_ALWAYS)
+	    other->pending_delete || service_sticky_mode(other) != STICKY_ALWAYS)
 		return;
 	rule->bindings = other->sticky;
 	rule->last_slot =

@@ -21,6 +21,7 @@
 #include "manager/store/store_index.h"
 #include "manager/store/store_time.h"
 #include "model/service/schedule.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
@@ -168,7 +169,7 @@ static void previous_reset_remember(struct service *s)
 static bool service_takes_canaries(const struct service *s)
 {
 	return (s->spec.mode.global || service_replicas(&s->spec)) &&
-	       sticky_mode_of(&s->spec.labels) == STICKY_OFF;
+	       service_sticky_mode(s) == STICKY_OFF;
 }
 
 /* Makes a rollback keep a replica count that was set during the update. */

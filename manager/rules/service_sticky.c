@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "manager/store/store_index.h"
 #include "manager/store/store_time.h"
+#include "model/service/service_data.h"
 #include "scheduler/scheduler.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
@@ -115,7 +116,7 @@ void service_sticky_bind(const struct store *s, struct sticky_status *status, ui
 
 void service_sticky_keep(struct service *s, struct service_spec *to)
 {
-	if (sticky_mode_of(&s->spec.labels) > sticky_mode_of(&to->labels))
+	if (service_sticky_mode(s) > sticky_mode_of(&to->labels))
 		strmap_set(&to->labels, STICKY_LABEL, strmap_get(&s->spec.labels, STICKY_LABEL));
 	if (s->sticky)
 		sticky_reset_apply(s->sticky, strmap_get(&to->labels, STICKY_RESET_LABEL));
@@ -186,8 +187,7 @@ struct bytes service_task_volumes(const struct store *s, const struct task *t)
 		number = 1;
 	}
 	slot = svc ? sticky_slot_find(svc->sticky, number) : NULL;
-	if (!slot || !str_same(slot->node, t->node) ||
-	    sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS)
+	if (!slot || !str_same(slot->node, t->node) || service_sticky_mode(svc) != STICKY_ALWAYS)
 		return (struct bytes){0};
 	return slot->seen;
 }
@@ -328,8 +328,7 @@ static bool node_has_copy(const struct store *s, const struct service *svc, uint
 	struct store_search w;
 
 	if (found.n)
-		store_search_start(&w, s,
-				   store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+		store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while (found.n && (other = store_search_next(&w))) {
 		if (!other->sticky || other->pending_delete)
 			continue;

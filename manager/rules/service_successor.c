@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/rules/service_good.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 
@@ -50,7 +51,7 @@ static bool writes_reach(const struct service *s, const struct task *writer,
 			 const struct task *previous)
 {
 	const struct container_spec *c = s->spec.task.container;
-	bool stays = previous->global || sticky_mode_of(&s->spec.labels) == STICKY_ALWAYS;
+	bool stays = previous->global || service_sticky_mode(s) == STICKY_ALWAYS;
 	bool apart = stays && writer->node && previous->node &&
 		     strcmp(writer->node, previous->node) != 0;
 

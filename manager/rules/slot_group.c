@@ -9,6 +9,7 @@
 #include "manager/rules/stack_state.h"
 #include "model/service/affinity.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 
@@ -17,7 +18,7 @@
 static bool service_can_share(const struct service *svc)
 {
 	return svc->spec.mode.replicated && mounts_local_volume(&svc->spec.task) &&
-	       sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+	       service_sticky_mode(svc) == STICKY_ALWAYS;
 }
 
 bool slot_writes_for(struct slot_ref a, struct slot_ref b)

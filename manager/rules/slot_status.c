@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "manager/rules/repository_check.h"
 #include "manager/rules/slot_volumes.h"
+#include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/swarm/verification.h"
 #include "model/value/backup_labels.h"
@@ -101,7 +102,7 @@ unsigned service_slots_visit(const struct store *s, const struct service *svc, i
 		d = made ? made : store_slot_data(s, svc->o.id, slot);
 		next = d->backup ? backup_next_ns(&svc->spec.labels, d->backup->since) : INT64_MAX;
 		v = (struct slot_view){.d = *d,
-				       .bound = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS,
+				       .bound = service_sticky_mode(svc) == STICKY_ALWAYS,
 				       .wanted = wanted[slot],
 				       .now = now_ns,
 				       .next_backup = wanted[slot] && next != INT64_MAX ? next : 0};

@@ -9,6 +9,7 @@
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -178,7 +179,7 @@ bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, c
 	struct store_search w;
 	bool ret = false;
 
-	store_search_start(&w, s, store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while (!ret && (svc = store_search_next(&w))) {
 		if (!svc->sticky || svc->pending_delete ||
 		    (service_yields_to(svc, d) && !str_same(svc->o.id, d->service)))
@@ -260,7 +261,7 @@ bool task_uses_slot_volumes(const struct store *s, const struct slot_data *d, co
 
 bool service_yields_to(const struct service *svc, const struct slot_data *d)
 {
-	return sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS &&
+	return service_sticky_mode(svc) != STICKY_ALWAYS &&
 	       str_same(strmap_get(&svc->spec.labels, LABEL_STACK), d->stack);
 }
 

@@ -37,6 +37,7 @@ enum store_index {
 	INDEX_ROUTED,       /* services with route labels, valid or not */
 	INDEX_ROUTE,        /* services, by the hosts and path of their route */
 	INDEX_ROUTE_SECRET, /* services, by the name of their route's secret */
+	INDEX_STICKY,       /* services that have sticky placement */
 };
 
 /* A plain value that refers to nothing else. */

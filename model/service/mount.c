@@ -247,14 +247,37 @@ static const char *path_below(const char *path, const char *root)
 	return path + len + strspn(path + len, "/");
 }
 
+static bool path_is(const char *path, const char *other)
+{
+	const char *rest = path_below(path, other);
+
+	return rest && !*rest;
+}
+
+/* Returns whether the path belongs to the host itself, and so holds no service's data. */
 static bool path_is_system(const char *path)
 {
-	static const char *const roots[] = {"/dev", "/proc",          "/run",         "/var/run",
-					    "/sys", "/etc/localtime", "/etc/timezone"};
+	/* clang-format off */
+	static const char *const trees[] = {
+		"/bin", "/boot", "/dev", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys",
+		"/etc/group", "/etc/hostname", "/etc/hosts", "/etc/localtime", "/etc/machine-id",
+		"/etc/os-release", "/etc/passwd", "/etc/resolv.conf", "/etc/ssl/certs",
+		"/etc/timezone", "/tmp/.X11-unix", "/usr/bin", "/usr/lib", "/usr/libexec",
+		"/usr/local/bin", "/usr/sbin", "/usr/share/zoneinfo", "/var/lib/containerd",
+		"/var/lib/docker/containers", "/var/log/journal", "/var/run"};
+	/* These also have applications' directories below them. */
+	static const char *const parents[] = {
+		"/", "/etc", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/docker",
+		"/var/lib/docker/volumes", "/var/lib/shoal", "/var/lib/shoal/volumes", "/var/log",
+		"/var/tmp"};
+	/* clang-format on */
 	const char *suffix = str_or_empty(strrchr(path, '.'));
 
-	for (size_t i = 0; i < ARRAY_LEN(roots); i++)
-		if (path_below(path, roots[i]))
+	for (size_t i = 0; i < ARRAY_LEN(trees); i++)
+		if (path_below(path, trees[i]))
+			return true;
+	for (size_t i = 0; i < ARRAY_LEN(parents); i++)
+		if (path_is(path, parents[i]))
 			return true;
 	return strcmp(suffix, ".sock") == 0 || strcmp(suffix, ".socket") == 0;
 }
@@ -284,6 +307,11 @@ bool mounts_share_data(const struct mount *a, const struct mount *b)
 
 	return mount_stores_data(a) && mount_stores_data(b) && strcmp(a->type, b->type) == 0 &&
 	       (path_below(x, y) || path_below(y, x));
+}
+
+bool mount_has_target(const struct mount *m, const char *path)
+{
+	return path_is(str_or_empty(m->target), path);
 }
 
 bool mount_is_shipped(const struct mount *m)

@@ -38,6 +38,8 @@ bool mount_stores_data(const struct mount *m);
 const struct mount *mounts_storing_data(const struct task_spec *spec);
 /* Returns whether two mounts with expanded sources can write to the same files on one node. */
 bool mounts_share_data(const struct mount *a, const struct mount *b);
+/* Returns whether the mount's target is `path`, with or without a final slash. */
+bool mount_has_target(const struct mount *m, const char *path);
 /* Returns whether the mount is a writable anonymous local volume. Each task gets a new one. */
 bool mount_is_anonymous(const struct mount *m);
 /* Returns whether the service's data counts as disposable: it is a job, or its labels say so. */

@@ -7,6 +7,7 @@
 static const struct field bindings_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_OBJ(T, 10, status, NULL, 0, sticky_status),
+	FIELD_PTR(T, 11, facts, NULL, 0, mount_facts),
 };
 #undef T
 TABLE_DEFINE(bindings, bindings_fields, TABLE_REST(bindings));

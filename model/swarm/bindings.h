@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "model/swarm/mount_facts.h"
 #include "model/swarm/object.h"
 #include "model/value/sticky.h"
 
@@ -13,6 +14,7 @@
 struct bindings {
 	struct object o;
 	struct sticky_status status;
+	struct mount_facts *facts; /* those of the service, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table bindings_table;

@@ -273,6 +273,7 @@ static const struct field service_fields[] = {
 	FIELD_PTR(T, 96, follow, NULL, 0, image_follow),
 	FIELD_PTR(T, 100, retention_delay, NULL, 0, retention_delay),
 	FIELD_U64(T, 101, stack_life, NULL, 0),
+	FIELD_PTR(T, 102, facts, NULL, 0, mount_facts),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "model/swarm/mount_facts.h"
 #include "model/swarm/task_spec.h"
 #include "model/value/autoscale.h"
 #include "model/value/clock_mark.h"
@@ -127,6 +128,7 @@ struct service {
 	struct service_gate *gate; /* only for services with dependencies */
 	struct autoscale_status *autoscale;
 	struct sticky_status *sticky;
+	struct mount_facts *facts;         /* NULL if there are none */
 	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in total */
 	struct image_pins previous_images; /* for `previous_spec`, whose template may be deleted */
 	struct version_origin *origin; /* see version.h; NULL if an earlier release created it */

@@ -30,6 +30,8 @@ static const struct field container_status_fields[] = {
 	FIELD_STRS(T, 5, image_volumes, "ImageVolumes", FIELD_OMIT),
 	FIELD_STR(T, 6, listened, NULL, 0),
 	FIELD_BOOL(T, 7, local_volumes, NULL, 0),
+	FIELD_STRS(T, 8, written_volumes, NULL, 0),
+	FIELD_STRS(T, 9, network_mounts, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(container_status, container_status_fields, TABLE_REST(container_status));

@@ -46,7 +46,9 @@ struct container_status {
 	char *health_output; /* of the health or readiness probe that it is failing or has failed */
 	struct strs image_volumes; /* the paths of its image's VOLUMEs that no mount covers */
 	char *listened; /* a port list (model/value/port_list.h): the targets that it has opened */
-	bool local_volumes; /* it mounts volumes, and none of them is a plugin's */
+	bool local_volumes;          /* it mounts volumes, and none of them is a plugin's */
+	struct strs written_volumes; /* the paths of its slot's unnamed volumes that hold data */
+	struct strs network_mounts;  /* the targets of writable mounts that are on no local disk */
 	struct table_rest *rest;
 };
 extern const struct table container_status_table;

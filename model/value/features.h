@@ -68,4 +68,5 @@
 #define FEATURE_PEOPLE 9u         /* the request that removes a person */
 #define FEATURE_DNS_RECORDS 9u    /* address records that follow the healthy nodes */
 #define FEATURE_ENCRYPT_ALL 9u    /* all traffic between nodes is encrypted */
-#define FEATURE_LEVEL 9u          /* the level of this version */
+#define FEATURE_DATA_DEFAULTS 10u /* data is bound and backed up without a label */
+#define FEATURE_LEVEL 10u         /* the level of this version */

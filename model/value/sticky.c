@@ -18,7 +18,7 @@ static const struct field sticky_slot_fields[] = {
 	FIELD_BOOL(T, 7, released, NULL, 0),  FIELD_BYTES(T, 8, seen, NULL, 0),
 	FIELD_U64(T, 9, takeover, NULL, 0),   FIELD_BYTES(T, 10, earlier, NULL, 0),
 	FIELD_BYTES(T, 11, left, NULL, 0),    FIELD_BYTES(T, 20, binds, NULL, 0),
-	CLOCK_MARK_FIELDS(T, 30, clock),
+	FIELD_BOOL(T, 21, unused, NULL, 0),   CLOCK_MARK_FIELDS(T, 30, clock),
 };
 #undef T
 TABLE_DEFINE(sticky_slot, sticky_slot_fields, TABLE_REST(sticky_slot));
@@ -41,8 +41,6 @@ static const struct field sticky_volumes_fields[] = {
 };
 #undef T
 TABLE_DEFINE(sticky_volumes, sticky_volumes_fields, TABLE_REST(sticky_volumes));
-
-#define ANONYMOUS_NAME_LEN 64
 
 /* Computes the FNV-1a hash. It is stored and sent between nodes, so it must never change. */
 static void name_hash(const char *name, uint8_t ret[STICKY_HASH_LEN])

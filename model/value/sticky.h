@@ -18,6 +18,7 @@ struct sticky_slot {
 	char *node;        /* NULL if released; the slot then takes the node of its next task */
 	bool requested;    /* a user chose the node, and the slot's tasks have yet to follow */
 	bool released;     /* the reset label released it, so it waits for no unavailable node */
+	bool unused;       /* no task has had a container on the node, so it has no data yet */
 	struct bytes seen; /* a digest of the slot's volumes that the node has ever reported */
 	uint64_t takeover; /* the latest take-over (generation.h) after which the node was right */
 	struct bytes earlier; /* a digest of those that it has had there and stopped mounting */
@@ -51,6 +52,7 @@ struct sticky_volumes {
 extern const struct table sticky_volumes_table;
 
 #define STICKY_HASH_LEN 8u
+#define ANONYMOUS_NAME_LEN 64u
 void sticky_digest_add(struct bytes *digest, const char *name);
 /* Returns whether the two digests have a name in common. */
 bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b);
@@ -65,6 +67,7 @@ uint64_t sticky_creation_find(const struct sticky_volumes *v, const char *name);
 /* Returns whether nodes report such a volume. They skip names as long as an anonymous volume's. */
 bool sticky_volume_is_reported(const char *name);
 
+/* Returns the mode that the label names. service_sticky_mode() also applies the default. */
 enum sticky_mode sticky_mode_of(const struct strmap *labels);
 /* Returns whether `status`, which may be NULL, still has to be created or reset. */
 bool sticky_is_outdated(const struct sticky_status *status, const struct strmap *labels);
