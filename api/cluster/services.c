@@ -14,11 +14,16 @@
 #include "api/extension.h"
 #include "api/query.h"
 #include "base/crypt/secret_memory.h"
+#include "base/http/http_peer.h"
+#include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/text/nickname.h"
 #include "model/service/schedule.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/grant.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
@@ -28,6 +33,7 @@ struct service_view {
 	struct service s;
 	struct service_spec *rollback;
 	struct image_pins images, previous_images;
+	bool waits_for_data; /* its tasks run only on the nodes of their data */
 	bool image_check;
 };
 #define T struct service_view
@@ -47,6 +53,7 @@ static const struct field service_view_fields[] = {
 	FIELD_PTR(T, 0, s.rebalance, "RebalanceStatus", FIELD_OMIT, rebalance_status),
 	FIELD_PTR(T, 0, s.autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 0, s.sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
+	FIELD_BOOL(T, 0, waits_for_data, "WaitsForData", FIELD_OMIT),
 	FIELD_PTR(T, 0, s.job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 0, s.one_off, "OneOff", FIELD_OMIT, one_off),
 	FIELD_BOOL(T, 0, image_check, "ImageCheckPending", FIELD_OMIT),
@@ -67,7 +74,8 @@ static void networks_place(struct service_spec *spec)
 /* `t` is the service's template. If it is NULL, the image pins are left out. */
 static void service_write(const struct service *s, const struct template *t, struct buf *ret)
 {
-	struct service_view view = {.s = *s};
+	struct service_view view = {.waits_for_data = service_sticky_mode(s) == STICKY_ALWAYS,
+				    .s = *s};
 	struct spec_shown storage, previous_storage;
 	struct service_spec previous;
 	struct job_schedule schedule;
@@ -220,6 +228,7 @@ int api_service_create_read(struct api_req *r, struct service_spec *spec,
 	int rc = check_arg(r, &ret->check);
 
 	ret->op = CONTROL_SERVICE_CREATE;
+	ret->client_run = *http_req_mark(r->http);
 	ret->caller = &r->caller;
 	ret->service = spec;
 	if (rc == 0)
@@ -283,6 +292,7 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	const struct object *stored;
 
 	ret->op = CONTROL_SERVICE_UPDATE;
+	ret->client_run = *http_req_mark(r->http);
 	ret->caller = &r->caller;
 	ret->id = (char *)(uintptr_t)r->vars[0];
 	ret->no_rerun = !query_bool(r->query, "rerun", true);
@@ -535,6 +545,10 @@ static void services_list_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	/* `docker stack deploy` lists the stack, and then sends each service on the same
+	 * connection. */
+	if (str_has_prefix(str_or_empty(filters_value(&r->filters, "label", 0)), LABEL_STACK "="))
+		*http_req_mark(r->http) = random_u64();
 	state->cache = json_cache_open(&((struct api_swarm *)r->ctx)->cache, m);
 	api_list_reply(r, m, &list);
 }

@@ -45,6 +45,7 @@ struct http_origin {
 	struct http_tunnel *tunnel; /* TLS: NULL once the connection has gone */
 	char *credential;           /* TLS: NULL while it is on probation */
 	char *account;              /* likewise; see http_req_admit() */
+	uint64_t mark;              /* see http_req_mark() */
 	int fd;                     /* while it waits for the library to adopt it */
 	struct http_origin *next;
 };

@@ -72,6 +72,11 @@ const struct http_peer *http_req_peer(const struct http_req *req)
 	return &req->origin->peer;
 }
 
+uint64_t *http_req_mark(struct http_req *req)
+{
+	return &req->origin->mark;
+}
+
 int http_req_admit(struct http_req *req, const char *credential, const char *account)
 {
 	struct http_origin *o = req->origin;

@@ -45,6 +45,8 @@ void http_server_plain_tcp(const struct http_server *s,
 
 /* Returns the request's client. The result is valid as long as the request. */
 const struct http_peer *http_req_peer(const struct http_req *req);
+/* Returns a number that handlers may keep with the request's connection. It is 0 at first. */
+uint64_t *http_req_mark(struct http_req *req);
 
 /*
  * Ends the probation of the request's TLS connection, and labels the connection with a copy of

@@ -60,6 +60,7 @@ static const struct field control_request_fields[] = {
 	FIELD_STRS(T, 53, suspected, NULL, 0),
 	FIELD_BYTES(T, 54, held_key, NULL, 0),
 	FIELD_BOOL(T, 55, no_rerun, NULL, 0),
+	FIELD_U64(T, 310, client_run, NULL, 0),
 	FIELD_BOOL(T, 56, auth_before, NULL, 0),
 	FIELD_PTR(T, 57, one_off, NULL, 0, one_off_request),
 	FIELD_OBJ(T, 62, requests, NULL, 0, registration_requests),

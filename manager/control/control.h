@@ -138,7 +138,8 @@ struct control_request {
 	struct strs ids;       /* nodes, for NODES_x and TASKS_ORPHANED; services, for PLAN_CHECK */
 	bool rollback;         /* SERVICE_UPDATE: restore the previous spec and ignore `service` */
 	bool auth_before; /* SERVICE_UPDATE: default to the previous spec's registry credentials */
-	bool no_rerun;    /* SERVICE_UPDATE: do not rerun a job whose template is unchanged */
+	uint64_t client_run; /* SERVICE_CREATE, SERVICE_UPDATE: see struct service */
+	bool no_rerun;       /* SERVICE_UPDATE: do not rerun a job whose template is unchanged */
 	struct one_off_request *one_off; /* SERVICE_RUN */
 	struct secret_spec *secret;      /* SECRET_x */
 	uint32_t kind;                   /* SECRET_x: KIND_SECRET or KIND_CONFIG */

@@ -11,6 +11,7 @@
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 #include "base/table/table_packed.h"
+#include "manager/rules/service_facts.h"
 #include "model/problem/reason.h"
 #include "manager/control/control.h"
 #include "manager/rules/cluster/node_cert.h"
@@ -128,6 +129,8 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 		if (!old || !old->node || strcmp(old->node, r->id) != 0 ||
 		    !report_is_news(old, &report->status))
 			continue;
+		if (task_status_has_facts(&report->status))
+			service_facts_record(c->view, old, &report->status, c->now_ns, c->out);
 		/* A mount without a driver can get a plugin's volume, which no node reports. */
 		if (task_state_final(report->status.state) && report->status.container &&
 		    report->status.container->local_volumes)

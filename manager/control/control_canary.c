@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/rules/service_sticky.h"
 #include "model/allocation/port_index.h"
 #include "model/service/mount.h"
-#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 
@@ -139,7 +139,7 @@ int control_canary_update(struct control *c, const struct service *old, struct s
 			return -EINVAL;
 		if (service_canary(s))
 			canary_warn(s, &c->answer->warnings);
-		else if (canary_count(&s->spec.labels, 1) && service_sticky_mode(old) != STICKY_OFF)
+		else if (canary_count(&s->spec.labels, 1) && service_excludes_canaries(old))
 			strs_add(
 				&c->answer->warnings,
 				"this update starts no canaries, because the old tasks are sticky");

@@ -3,7 +3,7 @@
  */
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "model/service/service_data.h"
+#include "manager/rules/service_sticky.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 
@@ -12,11 +12,13 @@ static int rebalance_update_check(const struct service *svc, struct err *e)
 {
 	const struct update_status *u = svc->update_status;
 
-	if (service_sticky_mode(svc) != STICKY_OFF)
-		return err_set(e, -EINVAL,
-			       "service %s cannot be rebalanced: the label " STICKY_LABEL
-			       " keeps its tasks on their nodes",
-			       svc->spec.name);
+	if (service_excludes_rebalance(svc))
+		return err_set(
+			e, -EINVAL,
+			"service %s cannot be rebalanced: its tasks stay with their data. Use "
+			"`shoal service move`, or mark the data as a cache with the "
+			"label " STICKY_LABEL "=false",
+			svc->spec.name);
 	if (!update_is_open(u))
 		return 0;
 	return err_set(e, -EBUSY,

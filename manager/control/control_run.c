@@ -21,6 +21,7 @@
 #include "model/service/affinity.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
@@ -162,8 +163,8 @@ static const char *run_volume_node(const struct store *view, const struct servic
 	const struct task *t, *best = NULL;
 	struct store_walk w;
 
-	if (sticky_node(origin->sticky, *slot))
-		return sticky_node(origin->sticky, *slot);
+	if (sticky_node(origin->sticky, 1))
+		return sticky_node(origin->sticky, 1);
 	for (store_walk_service_tasks(&w, view, origin->o.id); (t = store_walk_next(&w));)
 		if (t->node && t->status.container && (!best || run_task_is_better(t, best)))
 			best = t;
@@ -199,11 +200,14 @@ static int run_slot_follow(struct control *c, const struct service *origin, stru
 				 .slot = origin->spec.mode.replicated ? 1 : 0,
 				 .steps = &steps};
 	const char *volume = mounts_local_volume(t);
-	const char *node = volume ? run_volume_node(c->view, origin, &p.slot) : NULL;
+	const char *node = volume ? run_volume_node(c->view, origin, &p.slot)
+			   : mounts_storing_data(t) && service_data_mount(origin)
+				   ? sticky_node(origin->sticky, 1)
+				   : NULL;
 	const struct slot_operation *op;
 	struct slot_set group;
 
-	slot_group_find(c->view, origin, p.slot, &group);
+	slot_group_find(c->view, origin, MAX_OF(p.slot, (uint64_t)1), &group);
 	op = slot_operation_of(slot_set_busy(c->view, &group));
 	if (op)
 		return err_set(e, -EBUSY,
@@ -258,7 +262,7 @@ static int run_writers_check(struct control *c, const struct one_off_request *r,
 	const struct task *t;
 	struct store_walk w;
 
-	if (!m || !service_overlap_is_unsafe(&origin->spec))
+	if (!m || !service_overlap_is_unsafe(origin))
 		return 0;
 	for (store_walk_service_tasks(&w, c->view, origin->o.id);
 	     !runs && (t = store_walk_next(&w));)

@@ -98,6 +98,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	c->new_id(c->new_id_arg, id);
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
+	s->client_run = r->client_run;
 	control_history_record(c, r, NULL, s, false);
 	return control_service_add(c, s, NULL, e);
 }
@@ -446,6 +447,8 @@ int control_service_update(struct control *c, const struct control_request *r, s
 		object_free(&s->o);
 		return rc;
 	}
+	if (r->client_run)
+		s->client_run = r->client_run;
 	if (!str_same(access_stack_of(o), access_stack_of(&s->o)))
 		s->stack_life = stack_life_for(c->view, access_stack_of(&s->o));
 	changes_update(c->out, o, &s->o, c->now_ns);

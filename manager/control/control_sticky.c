@@ -1,8 +1,7 @@
 /*
  * Requests and checks that protect the data in a service's local volumes.
  *
- * Sticky placement (model/value/sticky.h) requires that all managers support it. A service that
- * uses a local volume without it gets a warning, because a task that moves leaves its data behind.
+ * A request that leaves data behind, or gives a task other data than before, gets a warning.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -29,51 +28,6 @@ static const char *hostname_of(const struct node *n)
 	return n->description.hostname ? n->description.hostname : n->o.id;
 }
 
-/* Warns about the mounts whose data stays behind if a task moves or is replaced. */
-static void mounts_warn(struct control *c, const struct service_spec *spec)
-{
-	const struct placement *placement = spec->task.placement;
-	bool moves = spec->mode.replicated && !strmap_get(&spec->labels, STICKY_LABEL) &&
-		     (mounts_local_volume(&spec->task) || mounts_storing_data(&spec->task)) &&
-		     !(placement && placement->constraints.n &&
-		       service_has_one_node(c->view, &spec->task));
-
-	LIST_EACH (m, &spec->task.container->mounts) {
-		bool volume = mount_is_local_volume(m);
-
-		if (mount_is_anonymous(m))
-			*LIST_ADD(&c->answer->warnings) = xasprintf(
-				"service %s has an anonymous volume at %.200s: each update or "
-				"restart loses its data. Give the volume a name; if the data is "
-				"disposable, mount a tmpfs or set the label " STICKY_LABEL "=false",
-				spec->name, str_or_empty(m->target));
-		else if (moves && (volume || mount_stores_data(m)))
-			*LIST_ADD(&c->answer->warnings) = xasprintf(
-				"service %s %s %.200s: a task that moves to another node %s. Add "
-				"the label " STICKY_LABEL
-				"=true or constrain it to one node; set the "
-				"label to false if this is intended",
-				spec->name,
-				volume ? "uses the local volume" : "writes to the bind mount",
-				m->source,
-				volume ? "starts with an empty one" : "leaves that data behind");
-	}
-}
-
-/* Constraints are the user's choice of a node, so the task does not wait for such a copy. */
-static void excluded_copy_warn(struct control *c, const struct service_spec *spec)
-{
-	struct slot_copies copies = service_slot_copies(
-		c->view, &(struct service){.o.id = (char *)"", .spec = *spec}, 1);
-
-	if (copies.excluded && !copies.nodes.n)
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("node %s has a volume of service %s, but the constraints exclude "
-				  "that node, so a new task starts with an empty one",
-				  hostname_of(copies.excluded), spec->name);
-	free(copies.nodes.v);
-}
-
 /* Only the services of one stack are kept together, so a new slot may get either copy or none. */
 static void foreign_writer_warn(struct control *c, const struct service_spec *spec)
 {
@@ -90,7 +44,8 @@ static void foreign_writer_warn(struct control *c, const struct service_spec *sp
 		if (!n || other->pending_delete || !other->spec.task.container ||
 		    (stack && str_same(stack, strmap_get(&other->spec.labels, LABEL_STACK))) ||
 		    !slot_writes_for((struct slot_ref){other, 1}, (struct slot_ref){&added, 1}) ||
-		    !scheduler_allows(&spec->task, n) || !access_sees(c->token, c->view, &other->o))
+		    service_borrows_from(&added, other) || !scheduler_allows(&spec->task, n) ||
+		    !access_sees(c->token, c->view, &other->o))
 			continue;
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("service %s mounts a volume that service %s writes to on node "
@@ -169,51 +124,43 @@ void control_volume_warn(struct control *c, const struct service_spec *spec)
 {
 	const struct service *old =
 		(const struct service *)store_named(c->view, KIND_SERVICE, spec->name);
-	const struct task *t;
-	char *text;
+	const struct service as = {.spec = *spec, .facts = old ? old->facts : NULL};
 
 	LIST_EACH (m, &spec->task.container->mounts) {
 		volume_settings_warn(c, old, m);
 		external_volume_warn(c, spec, m);
 	}
-	if (service_data_is_disposable(spec))
-		return;
-	mounts_warn(c, spec);
-	/* Only nodes know an image's VOLUMEs, so this relies on a task that runs already. */
-	t = old ? service_task_with_container(c->view, old, NULL) : NULL;
-	text = t ? image_volumes_warning(spec, &t->status.container->image_volumes) : NULL;
-	if (text)
-		*LIST_ADD(&c->answer->warnings) = text;
-	if (sticky_mode_of(&spec->labels) != STICKY_OFF && !(old && sticky_node(old->sticky, 1))) {
-		excluded_copy_warn(c, spec);
+	if (service_sticky_mode(&as) != STICKY_OFF && !(old && sticky_node(old->sticky, 1)))
 		foreign_writer_warn(c, spec);
-	}
-	if (service_overlap_is_unsafe(spec) &&
+	if (service_overlap_is_unsafe(&as) &&
 	    (update_starts_first(spec->update) || update_starts_first(spec->rollback)))
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"service %s uses stop-first instead of start-first, because two tasks of a "
 			"sticky slot would write to %.200s at once. If the application supports "
 			"that, "
 			"add the label " STICKY_OVERLAP_LABEL "=true",
-			spec->name, mounts_storing_data(&spec->task)->source);
+			spec->name, service_data_mount(&as)->source);
 }
 
 /* Warns if a sticky service's tasks get another volume or directory in place of one with data. */
 static void sources_warn(struct control *c, const struct service_spec *before,
-			 const struct service_spec *after)
+			 const struct service *after)
 {
-	if (sticky_mode_of(&before->labels) == STICKY_OFF || !before->task.container)
-		return;
-	LIST_EACH (had, &before->task.container->mounts) {
-		bool kept = !mount_stores_data(had) || !str_is_set(had->source);
+	const struct service old = {.spec = *before, .facts = after->facts};
 
-		LIST_EACH (has, &after->task.container->mounts)
-			kept |= strcmp(str_or_empty(has->source), str_or_empty(had->source)) == 0;
+	if (service_sticky_mode(&old) == STICKY_OFF)
+		return;
+	SERVICE_MOUNTS_EACH (had, &old) {
+		bool kept = !service_mount_stores_data(&old, had);
+		auto_free char *name = slot_volume_name(&old, 1, had);
+
+		SERVICE_MOUNTS_EACH (has, after)
+			kept |= str_same(has->source, had->source);
 		if (!kept)
 			*LIST_ADD(&c->answer->warnings) = xasprintf(
 				"service %s no longer mounts %.200s: its data stays there, and is "
 				"not copied to what the tasks now find at %.200s",
-				after->name, had->source, had->target);
+				after->spec.name, name ? name : had->source, had->target);
 	}
 }
 
@@ -223,12 +170,14 @@ void control_sticky_warn(struct control *c, const struct service *old, const str
 	const char *reset = strmap_get(&s->spec.labels, STICKY_RESET_LABEL);
 	const char *before = strmap_get(&old->spec.labels, STICKY_RESET_LABEL);
 
-	sources_warn(c, &old->spec, &s->spec);
-	if (rollback && service_sticky_mode(s) != sticky_mode_of(&old->previous_spec->labels))
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("service %s keeps the label " STICKY_LABEL ", because a rollback "
-				  "never moves a task away from its data: change it with an update",
-				  s->spec.name);
+	sources_warn(c, &old->spec, s);
+	if (rollback && !str_same(strmap_get(&s->spec.labels, STICKY_LABEL),
+				  strmap_get(&old->previous_spec->labels, STICKY_LABEL)))
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s keeps %s " STICKY_LABEL ", because a rollback "
+			"never moves a task away from its data: change it with an update",
+			s->spec.name,
+			strmap_get(&s->spec.labels, STICKY_LABEL) ? "the label" : "the default of");
 	if (!rollback && str_is_set(reset) && strcmp(reset, str_or_empty(before)) != 0 &&
 	    !sticky_is_outdated(s->sticky, &s->spec.labels))
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
@@ -283,7 +232,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 	const struct slot_data *d = store_slot_data(s, svc->o.id, slot);
 	struct bytes data = service_slot_data(s, svc, slot, n->o.id);
 	bool waits = service_sticky_mode(svc) == STICKY_ALWAYS;
-	const struct mount *m = mounts_storing_data(&svc->spec.task);
+	const struct mount *m = service_data_mount(svc);
 	const char *name = svc->spec.name, *host = hostname_of(n);
 	bool absent = node_volumes_state(s, n->o.id, &data) == VOLUMES_ABSENT;
 	const struct slot_standby *standby;
@@ -303,7 +252,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 			"%s.%" PRIu64 " stops and does not move, because its slot is bound "
 			"to node %s. It waits until the node is active again; to move it, %s",
 			name, slot, host,
-			mounts_local_volume(&svc->spec.task)
+			service_local_volume(svc)
 				? "run `shoal service move`, or drain with --move-data"
 				: "copy any data and run `shoal service bind`");
 	if (!m || (absent && removed))
@@ -317,7 +266,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 			: d && d->backup && d->backup->succeeded
 				? "run `shoal backup restore`"
 				: "copied the data to another node and run `shoal service bind`");
-	if (service_data_is_disposable(&svc->spec))
+	if (service_sticky_mode(svc) == STICKY_OFF)
 		return NULL;
 	return xasprintf("%s.%" PRIu64 " leaves its data (%.200s) on node %s: %s", name, slot,
 			 m->source, host,
@@ -369,11 +318,11 @@ void control_node_data_warn(struct control *c, const struct node *n, bool remove
 		     i++)
 			if (strcmp(str_or_empty(svc->sticky->slots.v[i].node), n->o.id) == 0)
 				slot_warn(c, svc, svc->sticky->slots.v[i].slot, n, true, &count);
-	for (store_walk_node_tasks(&w, c->view, n->o.id); (t = store_walk_next(&w));) {
+	store_walk_node_tasks(&w, c->view, n->o.id);
+	while (!removed && (t = store_walk_next(&w))) {
 		svc = store_service(c->view, t->service);
-		if (svc && !svc->pending_delete && svc->spec.mode.replicated &&
-		    (removed ? !svc->sticky && !task_is_over(t) : task_is_live(t)))
-			slot_warn(c, svc, t->slot, n, removed, &count);
+		if (svc && !svc->pending_delete && svc->sticky && task_is_live(t))
+			slot_warn(c, svc, task_data_slot(t), n, false, &count);
 	}
 	standbys_warn(c, n, removed, &count);
 	if (count > LIMIT_NODE_WARNINGS)
@@ -392,6 +341,8 @@ static bool slot_exists(const struct store *s, const struct service *svc, uint64
 
 	if (slot < 1 || slot > LIMIT_STICKY_SLOTS)
 		return false;
+	if (service_is_job(&svc->spec))
+		return slot == 1;
 	/* A service without replicas can be bound before its first task starts. */
 	if (slot <= replicas || !replicas || sticky_node(svc->sticky, slot))
 		return true;
@@ -406,12 +357,12 @@ static int slot_check(const struct store *s, const struct service *svc,
 {
 	if (svc->pending_delete)
 		return err_set(e, -ENOENT, "service %s not found", r->id);
-	if (!svc->spec.mode.replicated)
-		return err_set(
-			e, -EINVAL,
-			"cannot bind a slot of service %s: only replicated services have sticky "
-			"placement; use a constraint instead",
-			svc->spec.name);
+	if (!service_has_slots(svc))
+		return err_set(e, -EINVAL,
+			       "cannot bind a slot of service %s: only replicated services and "
+			       "jobs have sticky "
+			       "placement; use a constraint instead",
+			       svc->spec.name);
 	if (service_sticky_mode(svc) == STICKY_OFF)
 		return err_set(
 			e, -EINVAL,
@@ -456,8 +407,7 @@ static const struct node *bound_origin(const struct store *s, const struct servi
 	struct bytes data;
 	bool absent;
 
-	if (!from || strcmp(hostname_of(from), hostname_of(n)) == 0 ||
-	    !mounts_storing_data(&svc->spec.task))
+	if (!from || strcmp(hostname_of(from), hostname_of(n)) == 0 || !service_data_mount(svc))
 		return NULL;
 	data = service_slot_data(s, svc, slot, id);
 	absent = node_volumes_state(s, id, &data) == VOLUMES_ABSENT;
@@ -509,6 +459,37 @@ static void bind_warn(struct control *c, const struct service *svc, uint64_t slo
 	free(volumes.p);
 }
 
+/* Binds one slot in `svc`, a copy of `old`, and accepts the volumes that the node has. */
+static void slot_bind(const struct store *s, const struct service *old, struct service *svc,
+		      uint64_t number, const char *node)
+{
+	struct sticky_slot *slot = sticky_slot_put(svc->sticky, number);
+	struct bytes accepted = service_slot_data(s, old, number, node);
+
+	service_sticky_bind(s, svc->sticky, number, node,
+			    slot->requested || slot->removed || !str_same(slot->node, node));
+	sticky_digest_remove(&slot->left, &accepted);
+	free(accepted.p);
+}
+
+/* Takes along the replicas that use the same data on the node of slot `number`. */
+static int replicas_bind(struct control *c, const struct service *old, struct service *svc,
+			 uint64_t number, const char *node, struct err *e)
+{
+	const char *from = sticky_node(old->sticky, number);
+
+	for (size_t i = 0; from && service_replicas_share(old) && i < old->sticky->slots.n; i++) {
+		const struct sticky_slot *other = &old->sticky->slots.v[i];
+
+		if (other->slot == number || !str_same(other->node, from))
+			continue;
+		if (control_slot_rebind(c, old, other->slot, node, e) < 0)
+			return e->code;
+		slot_bind(c->view, old, svc, other->slot, node);
+	}
+	return 0;
+}
+
 /*
  * The sticky controller moves the slot's task. Binding a slot to its own node moves nothing, but
  * accepts the volumes that the node has now.
@@ -518,8 +499,6 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	const struct service *old;
 	const struct node *n;
 	const struct object *o;
-	struct sticky_slot *slot;
-	struct bytes accepted;
 	struct service *svc;
 	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
 
@@ -552,12 +531,11 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	svc = object_clone(o);
 	table_free(&sticky_status_table, svc->sticky);
 	svc->sticky = service_sticky_derive(c->view, old);
-	slot = sticky_slot_put(svc->sticky, r->slot);
-	service_sticky_bind(c->view, svc->sticky, r->slot, n->o.id,
-			    slot->requested || slot->removed || !str_same(slot->node, n->o.id));
-	accepted = service_slot_data(c->view, old, r->slot, n->o.id);
-	sticky_digest_remove(&slot->left, &accepted);
-	free(accepted.p);
+	slot_bind(c->view, old, svc, r->slot, n->o.id);
+	if (replicas_bind(c, old, svc, r->slot, n->o.id, e) < 0) {
+		object_free(&svc->o);
+		return e->code;
+	}
 	changes_update(c->out, o, &svc->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	bind_warn(c, old, r->slot, n);

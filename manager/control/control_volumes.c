@@ -35,11 +35,11 @@ static int service_find(struct control *c, const struct control_request *r,
 	*ret = (const struct service *)o;
 	if ((*ret)->pending_delete)
 		return err_set(e, -ENOENT, "service %s not found", r->id);
-	if (!(*ret)->spec.mode.replicated || service_sticky_mode(*ret) != STICKY_ALWAYS)
+	if (service_sticky_mode(*ret) != STICKY_ALWAYS)
 		return err_set(
 			e, -EINVAL,
-			"the volumes of service %s cannot be copied: it must be a replicated "
-			"service with the label " STICKY_LABEL "=true",
+			"the volumes of service %s cannot be copied: it is global, has no data on "
+			"its nodes, or has the label " STICKY_LABEL " set to false or prefer",
 			(*ret)->spec.name);
 	return control_feature_need(c, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, e);
 }
@@ -228,12 +228,12 @@ int target_find(const struct slot_request *x, const char **ret, struct err *e)
 static const struct mount *mount_left_behind(const struct slot_request *x, const struct slot_ref *r,
 					     const char *to)
 {
-	LIST_EACH (m, &r->svc->spec.task.container->mounts) {
+	SERVICE_MOUNTS_EACH (m, r->svc) {
 		auto_free char *volume = slot_volume_name(r->svc, r->slot, m);
 		struct bytes name = {0};
 		bool present;
 
-		if (!mount_is_local_volume(m) && mount_stores_data(m))
+		if (!mount_is_local_volume(m) && service_mount_stores_data(r->svc, m))
 			return m;
 		if (!mount_is_local_volume(m) || !m->read_only ||
 		    (volume && strmap_get(&x->d->volumes, volume)))
@@ -348,6 +348,19 @@ static bool mounts_are_changing(const struct slot_request *x, const struct slot_
 	return !slot_source_is_intact(x->c->view, x->d);
 }
 
+/* Returns whether the slot is a job's, and a task of it is on the node. */
+static bool job_is_running(const struct slot_request *x, const struct slot_ref *r)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	store_walk_service_tasks(&w, x->c->view, r->svc->o.id);
+	while (service_is_job(&r->svc->spec) && (t = store_walk_next(&w)))
+		if (t->node && task_is_live(t))
+			return true;
+	return false;
+}
+
 static int move_build(struct slot_request *x, struct err *e)
 {
 	const struct service *sharer;
@@ -366,6 +379,10 @@ static int move_build(struct slot_request *x, struct err *e)
 				"service %s is being updated to other mounts; wait for the update, "
 				"or roll it back",
 				r->svc->spec.name);
+		if (job_is_running(x, r))
+			return err_set(e, -EBUSY,
+				       "the job %s is using its volumes; wait for it to end",
+				       r->svc->spec.name);
 		left = left ? left : mount_left_behind(x, r, to);
 	}
 	if (slot_group_volumes_check(x->c->view, &x->group, x->d, e) < 0)

@@ -94,5 +94,5 @@ bool successors_may_be_held(const struct store *s)
 
 bool successor_starts_first(const struct service *svc, const struct update_rules *rules)
 {
-	return rules->start_first && !service_overlap_is_unsafe(&svc->spec);
+	return rules->start_first && !service_overlap_is_unsafe(svc);
 }

@@ -17,7 +17,7 @@
 #include "manager/controller/relocation.h"
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_spec.h"
-#include "model/service/service_data.h"
+#include "manager/rules/service_sticky.h"
 #include "model/value/labels.h"
 
 /* A service that is being rebalanced, rebalances automatically, or has tasks from a rebalance. */
@@ -265,8 +265,7 @@ static bool rebalance_choose(struct balance_step *s, struct sched_relocation *re
 	struct sched_group g;
 	bool found;
 
-	if (service_sticky_mode(s->svc) != STICKY_OFF ||
-	    !controller_service_group(store, s->svc, &g))
+	if (service_excludes_rebalance(s->svc) || !controller_service_group(store, s->svc, &g))
 		return false;
 	service_affinity_rules(store, s->svc, &g.rules);
 	sums_shift(s->c, store, true);

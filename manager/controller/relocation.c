@@ -8,11 +8,13 @@
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/controller/budget.h"
 #include "manager/quota/gate.h"
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_successor.h"
 #include "manager/rules/service_spec.h"
+#include "model/service/service_data.h"
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
 
@@ -104,15 +106,13 @@ enum relocation_state relocation_evaluate(const struct controller_step *step,
 static bool drain_starts_first(const struct store *s, const struct service *svc,
 			       const struct task *t)
 {
-	const struct container_spec *c = svc->spec.task.container;
 	struct update_rules rules;
 
 	update_rules_of(svc->spec.update, &rules);
 	if (rules.start_first)
 		return successor_starts_first(svc, &rules);
-	for (size_t i = 0; c && i < c->mounts.n; i++)
-		if (!c->mounts.v[i].read_only && str_is_set(c->mounts.v[i].source) &&
-		    strcmp(str_or_empty(c->mounts.v[i].type), "image") != 0)
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (!m->read_only && str_is_set(m->source) && !str_same(m->type, "image"))
 			return false;
 	return store_node(s, t->node)->drain_starts_first && task_has_frontend(svc, t);
 }

@@ -24,6 +24,7 @@
 #include "manager/rules/service_spec.h"
 #include "model/service/deployment_rules.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/status_codes.h"
 #include "model/value/labels.h"
 
@@ -198,7 +199,6 @@ static bool down_node_wait(struct controller_restart *c, const struct controller
 			   const struct service *svc, const struct task *t)
 {
 	const struct node *n = t->node ? store_node(step->store, t->node) : NULL;
-	const struct template *tpl;
 	int64_t until;
 
 	if (!n || n->status.state != NODE_DOWN || n->spec.availability == AVAILABILITY_DRAIN ||
@@ -208,8 +208,8 @@ static bool down_node_wait(struct controller_restart *c, const struct controller
 	    (service_update_is_over(svc) || t->template_version != svc->template_version))
 		return true;
 	until = n->o.updated + LIMIT_VOLUME_WAIT_MS * NS_PER_MS;
-	tpl = store_template(step->store, t->service, t->template_version);
-	if (step->now_ns >= until || !tpl || !mounts_local_volume(&tpl->spec))
+	if (step->now_ns >= until || !service_local_volume(svc) ||
+	    (!t->global && service_sticky_mode(svc) == STICKY_OFF))
 		return false;
 	wakes_set(&c->wakes, t->o.id, until);
 	return true;

@@ -15,6 +15,7 @@
 #include "manager/controller/scheduler_impl.h"
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_depends.h"
+#include "manager/rules/service_facts.h"
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/service/affinity.h"
@@ -311,7 +312,8 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 
 	/* A removed service's task could start before its removal, and without its volumes. */
 	if (!template || (svc && svc->pending_delete) || group_is_held(step, p, template, start) ||
-	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
+	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)) ||
+	    (svc && service_facts_are_outdated(step->store, svc)))
 		return;
 	controller_template_group(step->store, template, &g);
 	if (c->any_rules && svc)
@@ -428,7 +430,8 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	size_t placed;
 
 	if (!svc || !template || service_holds(svc, first->template_version) ||
-	    service_is_sticky(svc) || recovery_may_concern(step, &template->spec))
+	    service_is_sticky(svc) || service_may_read_data(svc) ||
+	    recovery_may_concern(step, &template->spec))
 		return;
 	quota_gate_select(&c->gate, step->store, svc, template);
 	if (quota_gate_check(&c->gate, first, n - 1, NULL) < 0)
@@ -488,6 +491,7 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	c->rules_changed |= c->any_rules;
 	c->freed |= old && old->one_off && old->one_off->exclusive;
 	c->freed |= old && old->sticky; /* its bindings decide whose copies the volumes are */
+	c->freed |= old && cur && old->client_run != cur->client_run;
 	c->freed |= old && quota_of_service(s, old) != quota_of_service(s, cur);
 	if ((old && affinity_is_set(&old->spec)) || (cur && affinity_is_set(&cur->spec)))
 		c->any_rules = store_has_affinity(s);

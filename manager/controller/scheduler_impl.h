@@ -50,6 +50,8 @@ void successor_lend(struct controller_scheduler *c, const struct store *s, const
  */
 const char *slot_node_claim(const struct controller_step *step, const struct slot_set *partners,
 			    struct buf *why);
+/* Returns a node for partners without data: that of their directories or of a reader; or NULL. */
+const char *slot_node_suggest(const struct controller_step *step, const struct slot_set *partners);
 /* Places the task, preferably on a node that its partners can follow it to, or says why not. */
 void task_place_first(struct controller_scheduler *c, struct controller_step *step,
 		      const struct sched_group *g, const struct slot_set *partners,

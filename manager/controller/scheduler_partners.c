@@ -9,12 +9,13 @@
 #include "manager/controller/slot_fit.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
+#include "model/service/service_data.h"
 
 /* ---- The node of a slot's volumes ---- */
 
 static bool task_is_placed_in(const struct task *t, const struct slot_ref *r)
 {
-	return t && t->node && t->slot == r->slot && str_same(t->service, r->svc->o.id) &&
+	return t && t->node && task_data_slot(t) == r->slot && str_same(t->service, r->svc->o.id) &&
 	       task_is_live(t);
 }
 
@@ -107,9 +108,14 @@ const char *slot_node_claim(const struct controller_step *step, const struct slo
 	const struct sticky_slot *latest;
 
 	for (size_t i = 1; i < partners->n; i++)
-		claim_add(&c, slot_node_now(step, &partners->v[i]));
+		if (!slot_is_follower(partners->v[i]))
+			claim_add(&c, slot_node_now(step, &partners->v[i]));
 	if (!c.node && (latest = binding_latest(step->store, partners)))
 		claim_add(&c, latest->node);
+	/* A migration may have been the first to write, and its node has yet to report that. */
+	for (size_t i = 1; !c.node && i < partners->n; i++)
+		if (service_data_mount(partners->v[i].svc))
+			claim_add(&c, slot_node_now(step, &partners->v[i]));
 	if (!c.node)
 		return NULL;
 	if (inherited && !str_same(inherited, c.node))
@@ -126,6 +132,23 @@ const char *slot_node_claim(const struct controller_step *step, const struct slo
 }
 
 /* ---- The first node of partners ---- */
+
+const char *slot_node_suggest(const struct controller_step *step, const struct slot_set *partners)
+{
+	struct claim c = {.store = step->store, .slot = partners->v[0]};
+
+	LIST_EACH (r, partners)
+		if (!c.node && r->svc->facts && r->svc->facts->home &&
+		    store_node(step->store, r->svc->facts->home))
+			claim_add(&c, r->svc->facts->home);
+	for (size_t i = 1; !c.node && i < partners->n; i++) {
+		const char *node = slot_node_now(step, &partners->v[i]);
+
+		if (node && node_keeps_tasks(store_node(step->store, node)))
+			claim_add(&c, node);
+	}
+	return c.node;
+}
 
 struct first_node {
 	const struct controller_step *step;

@@ -9,11 +9,13 @@
 
 #include "base/str.h"
 #include "manager/controller/scheduler_impl.h"
+#include "manager/controller/sticky_followers.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
-#include "model/service/mount.h"
 #include "model/service/service_data.h"
+#include "model/service/volume_mark.h"
+#include "model/swarm/grant.h"
 #include "model/value/labels.h"
 
 #define NAMED_NODES 3 /* nodes that an explanation lists */
@@ -33,15 +35,18 @@ bool task_is_tied(const struct controller_step *step, const struct task *t)
 
 	if (!svc || !service_is_sticky(svc))
 		return false;
-	if (sticky_node(svc->sticky, t->slot) || store_slot_data(step->store, t->service, t->slot))
+	if (sticky_node(svc->sticky, task_data_slot(t)) ||
+	    store_slot_data(step->store, t->service, task_data_slot(t)))
 		return true;
-	slot_partners_find(step->store, svc, t->slot, &partners);
+	slot_partners_find(step->store, svc, task_data_slot(t), &partners);
 	writer = slot_writer_describe(step, partners.v[0], NULL);
-	if (partners.n > 1 || writer || service_binding_by_volume(step->store, svc, t->slot))
+	if (partners.n > 1 || writer ||
+	    service_binding_by_volume(step->store, svc, task_data_slot(t)))
 		return true;
-	copies = service_slot_copies(step->store, svc, t->slot);
+	copies = service_slot_copies(step->store, svc, task_data_slot(t));
 	free(copies.nodes.v);
-	return copies.nodes.n || copies.silent;
+	return copies.nodes.n || copies.silent || copies.excluded ||
+	       (svc->facts && svc->facts->home);
 }
 
 /* Returns whether an earlier task of the slot still holds ports or resources on the node. */
@@ -81,7 +86,7 @@ static struct bytes volumes_missing(const struct store *s, const struct service 
 				    const struct bytes *had)
 {
 	const struct bytes *has = node_volumes_reported(s, slot->node);
-	struct service as = {.spec = svc->spec};
+	struct service as = {.spec = svc->spec, .facts = svc->facts};
 	struct bytes data, ret;
 
 	as.spec.task = *spec;
@@ -152,14 +157,15 @@ static bool binding_is_doubtful(const struct store *s, const struct service *svc
 static bool copy_is_taken(const struct controller_step *step, const struct service *svc,
 			  const struct task *t, const char *node)
 {
-	struct bytes own = service_slot_data(step->store, svc, t->slot, node);
+	struct bytes own = service_slot_data(step->store, svc, task_data_slot(t), node);
 	bool ret = false;
 
 	for (size_t i = 0; !ret && i < step->out->n; i++) {
 		const struct task *other = (const struct task *)step->out->v[i].object;
 		struct bytes theirs;
 
-		if (step->out->v[i].kind != KIND_TASK || !other || other->slot == t->slot ||
+		if (step->out->v[i].kind != KIND_TASK || !other ||
+		    task_data_slot(other) == task_data_slot(t) ||
 		    strcmp(other->service, t->service) != 0 ||
 		    strcmp(str_or_empty(other->node), node) != 0)
 			continue;
@@ -175,12 +181,12 @@ static bool copy_is_taken(const struct controller_step *step, const struct servi
 static const char *copy_choose(const struct controller_step *step, const struct service *svc,
 			       const struct task *t, struct buf *why)
 {
-	struct slot_copies copies = service_slot_copies(step->store, svc, t->slot);
+	struct slot_copies copies = service_slot_copies(step->store, svc, task_data_slot(t));
 	const char *ret = NULL;
 	size_t n = 0;
 
 	LIST_EACH (node, &copies.nodes)
-		if (slot_may_use_node(step->store, svc, t->slot, (*node)->o.id) &&
+		if (slot_may_use_node(step->store, svc, task_data_slot(t), (*node)->o.id) &&
 		    !copy_is_taken(step, svc, t, (*node)->o.id))
 			copies.nodes.v[n++] = *node;
 	copies.nodes.n = n;
@@ -194,6 +200,11 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 	} else if (n && !svc->sticky->fresh) {
 		(void)buf_adds(why, "several nodes have volumes of this slot: ");
 		copies_list(step->store, &copies, why);
+	} else if (copies.excluded && !svc->sticky->fresh) {
+		(void)buf_addf(why,
+			       "node %.64s has a volume of this slot, but the service's "
+			       "constraints or platforms exclude that node",
+			       node_id_name(step->store, copies.excluded->o.id));
 	}
 	free(copies.nodes.v);
 	return ret;
@@ -203,12 +214,12 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 static const char *data_advice(const struct store *s, const struct service *svc,
 			       const struct task *t, const char *node)
 {
-	if (service_sticky_mode(svc) != STICKY_ALWAYS || !mounts_local_volume(&svc->spec.task) ||
-	    !sticky_node(svc->sticky, t->slot))
+	if (service_sticky_mode(svc) != STICKY_ALWAYS || !service_local_volume(svc) ||
+	    !sticky_node(svc->sticky, task_data_slot(t)))
 		return "";
 	if (node_id_is_ready(s, node))
 		return "`shoal service move` takes it elsewhere with its data. ";
-	return slot_recovery_advice(s, svc, t->slot);
+	return slot_recovery_advice(s, svc, task_data_slot(t));
 }
 
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
@@ -225,10 +236,10 @@ static void node_wait_explain(const struct controller_scheduler *c, struct contr
 		affinity ? "Change the rule, or move the other service with `shoal service update "
 			   "--force`. "
 			 : "",
-		data_advice(step->store, svc, t, id), svc->spec.name, t->slot,
-		sticky_node(svc->sticky, t->slot) ? ", or give the label " STICKY_RESET_LABEL
-						    " a new value"
-						  : "");
+		data_advice(step->store, svc, t, id), svc->spec.name, task_data_slot(t),
+		sticky_node(svc->sticky, task_data_slot(t))
+			? ", or give the label " STICKY_RESET_LABEL " a new value"
+			: "");
 
 	task_explain(step, t, affinity ? REASON_AFFINITY : REASON_STICKY_NODE, text);
 }
@@ -237,7 +248,7 @@ static void node_wait_explain(const struct controller_scheduler *c, struct contr
 static bool exclusive_job_await(struct controller_step *step, const struct service *svc,
 				const struct task *t, const char *node)
 {
-	const struct service *job = service_overlap_is_unsafe(&svc->spec)
+	const struct service *job = service_overlap_is_unsafe(svc)
 					    ? service_exclusive_job(step->store, svc, node)
 					    : NULL;
 	auto_free char *text =
@@ -255,7 +266,8 @@ static bool exclusive_job_await(struct controller_step *step, const struct servi
 static bool writer_await(struct controller_step *step, const struct service *svc,
 			 const struct task *t, const char *node)
 {
-	auto_free char *text = slot_writer_describe(step, (struct slot_ref){svc, t->slot}, node);
+	auto_free char *text =
+		slot_writer_describe(step, (struct slot_ref){svc, task_data_slot(t)}, node);
 
 	if (text)
 		task_explain(step, t, REASON_VOLUME_IN_USE, text);
@@ -271,7 +283,7 @@ static bool predecessor_await(struct controller_step *step, const struct service
 	if (slot->seen.n || !node_id_is_ready(step->store, slot->node) ||
 	    !slot_is_stopping_on(step->store, t, slot->node))
 		return false;
-	data = service_slot_data(step->store, svc, t->slot, slot->node);
+	data = service_slot_data(step->store, svc, task_data_slot(t), slot->node);
 	free(data.p);
 	if (data.n)
 		task_explain(
@@ -328,14 +340,16 @@ static const char *slot_node_choose(const struct controller_step *step, const st
 				    struct buf *why)
 {
 	const struct service *svc = set->v[0].svc;
-	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, task_data_slot(t));
 	const char *id = slot ? slot->node : NULL;
 	const char *claimed = !id || slot->removed ? slot_node_claim(step, set, why) : NULL;
 
 	if (why->len)
 		return id;
-	if (!id)
-		return claimed ? claimed : copy_choose(step, svc, t, why);
+	if (!id) {
+		id = claimed ? claimed : copy_choose(step, svc, t, why);
+		return id || why->len ? id : slot_node_suggest(step, set);
+	}
 	if (store_node(step->store, id) && service_sticky_mode(svc) == STICKY_ALWAYS)
 		(void)binding_is_doubtful(step->store, svc, spec, slot, why);
 	return id;
@@ -368,10 +382,53 @@ static bool operation_await(struct controller_step *step, const struct slot_set 
 	return holder != NULL;
 }
 
+/* Returns whether only a node can tell if the service's data is on a network file system. */
+static bool data_may_be_remote(const struct service *svc)
+{
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (service_mount_stores_data(svc, m) && mount_is_common(m) &&
+		    (!mount_is_local_volume(m) || (stack && !mount_is_declared(m, stack))))
+			return true;
+	return false;
+}
+
+/*
+ * Returns true, and says why, if a replica has to wait for the first one. It waits for a container
+ * if that node may lack the host directory, or find it on a network file system, which binds
+ * nothing. It waits for a node if its slot is too high to be among the first one's partners.
+ */
+static bool first_replica_await(struct controller_step *step, const struct service *svc,
+				const struct task *t)
+{
+	const struct sticky_slot *first = sticky_slot_find(svc->sticky, 1);
+	bool placed = first && first->node;
+
+	if (t->slot == 1 || sticky_node(svc->sticky, t->slot) || !service_replicas_share(svc))
+		return false;
+	if (data_may_be_remote(svc) ? placed && !first->unused
+				    : placed || t->slot <= LIMIT_PARTNER_REPLICAS)
+		return false;
+	task_explain(step, t, REASON_DEPENDENCY,
+		     "waiting for the first replica, whose data it shares");
+	return true;
+}
+
+/* Returns whether the sticky controller is about to release the slot, or bind it elsewhere. */
+static bool binding_is_changing(const struct store *s, struct slot_ref r)
+{
+	const struct sticky_slot *slot = sticky_slot_find(r.svc->sticky, r.slot);
+
+	return slot && slot->node &&
+	       ((slot->removed && node_retires_volumes(s, slot->node, &slot->volumes)) ||
+		service_binding_is_void(s, r.svc, r.slot) || follower_must_move(s, r));
+}
+
 bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 		       const struct sched_group *g, const struct service *svc, const struct task *t)
 {
-	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, task_data_slot(t));
 	bool always = service_sticky_mode(svc) == STICKY_ALWAYS;
 	bool bound = slot && slot->node && !slot->removed;
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
@@ -382,12 +439,10 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 	struct slot_set set;
 	const char *id;
 
-	(bound ? slot_group_find : slot_partners_find)(step->store, svc, t->slot, &set);
-	if (operation_await(step, &set, t))
+	(bound ? slot_group_find : slot_partners_find)(step->store, svc, task_data_slot(t), &set);
+	if (operation_await(step, &set, t) || binding_is_changing(step->store, set.v[0]) ||
+	    (always && first_replica_await(step, svc, t)))
 		return true;
-	if (slot && slot->node && slot->removed &&
-	    node_retires_volumes(step->store, slot->node, &slot->volumes))
-		return true; /* the sticky controller is about to release it */
 	id = slot_node_choose(step, &set, g->spec, t, &doubt);
 	lacking = id && !doubt.len && set.n > 1 ? sharer_without_data(step->store, &set, id, bound)
 						: NULL;
@@ -413,7 +468,7 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 	if (n && scheduler_place_on(c->s, &own, id, &why)) {
 		task_assign(c, step, t, id, scheduler_given(c->s, 0));
 		decision_log(step, &t->o, "is assigned to node %s, %s", id,
-			     str_same(id, sticky_node(svc->sticky, t->slot))
+			     str_same(id, sticky_node(svc->sticky, task_data_slot(t)))
 				     ? "to which its slot is bound"
 				     : "which has its volumes");
 		return true;

@@ -98,8 +98,8 @@ static bool version_lists(const struct stack_version *v, const struct service *s
 /*
  * Returns whether one service may be the other under a new name. The stack's latest file shows that
  * they belong together if it has both, and the opposite if it has dropped one. Docker's client
- * stores no file, so then only their likeness shows it. A slot that has used its node has been
- * accepted before, and needs both signs.
+ * stores no file, but sends all of its services in one run. With other clients, only their likeness
+ * shows it. A slot that has used its node has been accepted before, and needs both signs.
  */
 static bool service_is_renamed(const struct stack_version *v, const struct service *svc,
 			       const struct service *other, bool bound)
@@ -110,8 +110,10 @@ static bool service_is_renamed(const struct stack_version *v, const struct servi
 
 	if (listed == 2 || label_is(&svc->spec.labels, STICKY_OVERLAP_LABEL, "true"))
 		return false;
-	return bound ? dropped && services_are_alike(svc, other)
-		     : dropped || services_are_alike(svc, other);
+	if (bound)
+		return dropped && services_are_alike(svc, other);
+	return svc->client_run ? svc->client_run != other->client_run
+			       : dropped || services_are_alike(svc, other);
 }
 
 /* Returns the task's node, even if only this step has assigned it; or NULL. */
@@ -187,7 +189,8 @@ static char *removed_writer_describe(const struct controller_step *step, struct 
 char *slot_writer_describe(const struct controller_step *step, struct slot_ref r, const char *node)
 {
 	const struct store *s = step->store;
-	const struct sticky_slot *slot = sticky_slot_find(r.svc->sticky, r.slot);
+	const struct sticky_slot *slot =
+		sticky_slot_find(r.svc->sticky, service_replicas_share(r.svc) ? 1 : r.slot);
 	const char *stack = stack_of_member(&r.svc->o);
 	const struct stack_version *v = stack ? stack_version_deployed(s, stack) : NULL;
 	bool bound = slot && slot->node && !slot->removed;
@@ -198,7 +201,7 @@ char *slot_writer_describe(const struct controller_step *step, struct slot_ref r
 		return NULL;
 	if (stack)
 		stack_members_start(&w, s, KIND_SERVICE, stack);
-	while (stack && (other = stack_members_next(&w, stack))) {
+	while (stack && r.svc->spec.mode.replicated && (other = stack_members_next(&w, stack))) {
 		auto_free char *source = NULL;
 
 		if (other == r.svc || !other->spec.mode.replicated ||

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "base/str.h"
 #include "manager/controller/relocation.h"
 #include "manager/controller/restart.h"
 #include "manager/quota/gate.h"
@@ -17,8 +18,19 @@ static bool task_represents(const struct task *a, const struct task *b)
 	return a->o.created > b->o.created;
 }
 
-void controller_slot_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
-			    const char *node)
+/* The job's orchestrator replaces the tasks that this stops. */
+static void job_follow(struct controller_step *step, const struct service *svc, const char *node)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, step->store, svc->o.id); (t = store_walk_next(&w));)
+		if (t->node && task_is_live(t) && !str_same(t->node, node))
+			controller_task_desire(step, t, TASK_SHUTDOWN);
+}
+
+static void replica_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
+			   const char *node)
 {
 	const struct task *t, *any = NULL, *stopped = NULL;
 	const struct update_mark *mark = NULL;
@@ -64,4 +76,13 @@ void controller_slot_follow(struct controller_step *step, const struct service *
 	changes_create(step->out, &made->o);
 	decision_log(step, &made->o, "is created because its slot %s%s",
 		     node ? "was bound to node " : "is held", str_or_empty(node));
+}
+
+void controller_slot_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
+			    const char *node)
+{
+	if (service_is_job(&svc->spec))
+		job_follow(step, svc, node);
+	else
+		replica_follow(step, svc, slot, node);
 }

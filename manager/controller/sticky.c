@@ -18,9 +18,12 @@
 #include "base/limits/swarm/service.h"
 #include "base/str.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/controller/sticky_followers.h"
+#include "manager/rules/service_facts.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_state.h"
 #include "model/problem/reason.h"
 #include "model/service/service_data.h"
 
@@ -137,7 +140,7 @@ static int64_t bindings_confirm(const struct controller_step *step, const struct
 
 	store_walk_service_tasks(&w, step->store, svc->o.id);
 	while (takeover && (t = store_walk_next(&w))) {
-		const struct sticky_slot *slot = sticky_slot_find(status, t->slot);
+		const struct sticky_slot *slot = sticky_slot_find(status, task_data_slot(t));
 		const struct node_volumes *report;
 		int64_t due;
 
@@ -150,7 +153,7 @@ static int64_t bindings_confirm(const struct controller_step *step, const struct
 			continue;
 		due = (report ? report->o.updated : 0) + LIMIT_STICKY_REPORT_MS * NS_PER_MS;
 		if (step->now_ns >= due)
-			sticky_slot_put(status, t->slot)->takeover = takeover;
+			sticky_slot_put(status, slot->slot)->takeover = takeover;
 		else
 			next = MIN_OF(next, due);
 	}
@@ -163,13 +166,13 @@ static bool service_is_fresh(const struct store *s, const struct service *svc,
 {
 	struct slot_copies copies;
 
-	if (status->slots.n || !service_replicas(&svc->spec))
+	if (status->slots.n || (svc->spec.mode.replicated && !service_replicas(&svc->spec)))
 		return false;
 	if (svc->sticky)
 		return svc->sticky->fresh;
 	copies = service_slot_copies(s, svc, 1);
 	free(copies.nodes.v);
-	return !copies.nodes.n && !copies.silent;
+	return !copies.nodes.n && !copies.silent && !copies.excluded;
 }
 
 /*
@@ -218,11 +221,21 @@ static bool service_is_bound(const struct service *svc)
 static void sticky_service_step(struct controller_sticky *c, struct controller_step *step,
 				const struct service *svc, size_t start)
 {
+	struct mount_facts *facts = service_facts_derive(step->store, svc);
 	struct sticky_status *status = NULL;
 	struct service *edit;
 
+	if (!mount_facts_equal(facts, svc->facts)) { /* the bindings follow in the next step */
+		edit = object_clone(&svc->o);
+		table_free(&mount_facts_table, edit->facts);
+		edit->facts = facts;
+		changes_update(step->out, &svc->o, &edit->o, step->now_ns);
+		return;
+	}
+	table_free(&mount_facts_table, facts);
 	if (service_is_bound(svc)) {
 		status = service_sticky_derive(step->store, svc);
+		followers_rebind(step->store, svc, status);
 		bindings_inherit(step->store, svc, status);
 		status->fresh = service_is_fresh(step->store, svc, status);
 		(void)bindings_prune(c, step, svc->o.id, status, false,
@@ -293,10 +306,26 @@ static int64_t sticky_step(struct controller *controller, struct controller_step
 
 static void service_touch(struct controller *controller, const struct service *svc)
 {
-	if (svc && (svc->sticky || service_sticky_mode(svc) != STICKY_OFF))
+	if (svc && (svc->sticky || svc->facts || service_sticky_mode(svc) != STICKY_OFF ||
+		    service_may_read_data(svc)))
 		(void)idset_add(
 			&container_of(controller, struct controller_sticky, controller)->dirty,
 			svc->o.id);
+}
+
+/* Marks the jobs and readers of the service's stack, which may have to follow it. */
+static void followers_touch(struct controller *controller, const struct store *s,
+			    const struct service *svc)
+{
+	const char *stack = svc && svc->sticky ? stack_of_member(&svc->o) : NULL;
+	const struct service *other;
+	struct store_search w;
+
+	if (stack)
+		stack_members_start(&w, s, KIND_SERVICE, stack);
+	while (stack && (other = stack_members_next(&w, stack)))
+		if (service_is_job(&other->spec) || service_may_read_data(other))
+			service_touch(controller, other);
 }
 
 /* `status` is NULL if the object has none, or was deleted. */
@@ -315,6 +344,8 @@ static void sticky_service_event(struct controller *controller, const struct sto
 	carrier_note(container_of(controller, struct controller_sticky, controller),
 		     (cur ? cur : old)->o.id, cur ? cur->sticky : NULL);
 	service_touch(controller, cur);
+	if (old) /* a new leader examines all services, and a new one gets its status later */
+		followers_touch(controller, s, cur && cur->sticky ? cur : old);
 }
 
 static void sticky_bindings_event(struct controller *controller, const struct store *s,
@@ -358,12 +389,48 @@ static void sticky_data_event(struct controller *controller, const struct store 
 		cur && cur->cleanups.n > (old ? old->cleanups.n : 0);
 }
 
+/* Returns whether the task's new state can change its slot's binding or its service's facts. */
+static bool task_changes_binding(const struct service *svc, const struct task *old,
+				 const struct task *cur)
+{
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, task_data_slot(cur));
+
+	if (!old || !old->node)
+		return cur->node || str_same(cur->status.reason, REASON_STICKY_NODE) ||
+		       slot_is_follower((struct slot_ref){svc, task_data_slot(cur)});
+	return (slot && slot->unused) || (cur->iteration && !task_is_live(cur)) ||
+	       (svc->facts && svc->facts->written.n && cur->status.state == TASK_RUNNING);
+}
+
 static void sticky_task_event(struct controller *controller, const struct store *s,
 			      const struct task *old, const struct task *cur)
 {
-	if (cur && !cur->global && (!old || !old->node) &&
-	    (cur->node || str_same(cur->status.reason, REASON_STICKY_NODE)))
-		service_touch(controller, store_service(s, cur->service));
+	const struct store_range sticky = store_range_all(KIND_SERVICE, INDEX_STICKY);
+	bool placed = cur && cur->node && !(old && old->node);
+	const struct service *svc;
+
+	if (!cur || cur->global || !store_range_count(s, &sticky))
+		return;
+	svc = store_service(s, cur->service);
+	if (!svc || !svc->sticky)
+		return;
+	if (task_changes_binding(svc, old, cur))
+		service_touch(controller, svc);
+	if (placed)
+		followers_touch(controller, s, svc);
+}
+
+/* An earlier leader may have stored reports without learning from them. */
+static void sticky_derived(struct controller *controller, const struct store *s)
+{
+	struct controller_sticky *c =
+		container_of(controller, struct controller_sticky, controller);
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_TASK); (t = store_walk_next(&w));)
+		if (!t->global && task_status_has_facts(&t->status))
+			(void)idset_add(&c->dirty, t->service);
 }
 
 static void sticky_node_event(struct controller *controller, const struct store *s,
@@ -398,6 +465,7 @@ static const struct controller_class sticky_class = {
 	.size = sizeof(struct controller_sticky),
 	.done = sticky_end,
 	.derives = {KIND_SERVICE, KIND_BINDINGS, KIND_NODE_VOLUMES},
+	.derived = sticky_derived,
 	.node = sticky_node_event,
 	.service = sticky_service_event,
 	.task = sticky_task_event,

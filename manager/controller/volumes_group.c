@@ -19,7 +19,7 @@ static bool slot_stop(struct slot_step *x, const struct slot_ref *r)
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, x->store, r->svc->o.id); (t = store_walk_next(&w));) {
-		if (t->slot != r->slot || !t->node)
+		if (task_data_slot(t) != r->slot || !t->node)
 			continue;
 		wanted |= task_is_live(t);
 		runs |= !task_is_over(t) && controller_task_node_up(x->store, t);

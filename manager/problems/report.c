@@ -28,7 +28,6 @@ static const struct {
 	[PROBLEM_TASKS_UNREADY] = {"tasks-unready", NULL, false},
 	[PROBLEM_NO_ELIGIBLE_NODE] = {"no-eligible-node", NULL, false},
 	[PROBLEM_PORT_NOT_LISTENING] = {"port-not-listening", NULL, true},
-	[PROBLEM_DATA_NOT_KEPT] = {"data-not-kept", NULL, false},
 	[PROBLEM_VOLUME_SPLIT] = {"volume-split", NULL, false},
 	[PROBLEM_UPDATE_BLOCKED] = {"update-blocked", NULL, false},
 	[PROBLEM_UPDATE_PAUSED] = {"update-paused",

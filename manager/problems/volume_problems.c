@@ -1,6 +1,5 @@
 /*
- * The rules for an image's VOLUMEs, and for volumes that several services mount. See
- * volume_problems.h.
+ * The rule for volumes that several slots mount. See volume_problems.h.
  */
 #include "manager/problems/volume_problems.h"
 
@@ -18,30 +17,6 @@
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "scheduler/scheduler.h"
-
-static void image_volumes_check(const struct store *s, const struct service *svc, unsigned *visits,
-				const struct problem_sink *sink)
-{
-	const struct task *t = svc->pending_delete || service_data_is_disposable(&svc->spec)
-				       ? NULL
-				       : service_task_with_container(s, svc, visits);
-	auto_free char *text =
-		t ? image_volumes_warning(&svc->spec, &t->status.container->image_volumes) : NULL;
-	struct problem_draft d = {
-		.code = PROBLEM_DATA_NOT_KEPT,
-		.object = &svc->o,
-		.message = text,
-		.advice =
-			"Copy the data out with `shoal cp` first, because adding a mount replaces "
-			"the task."};
-
-	if (!text)
-		return;
-	d.task = t->o.id;
-	problem_report(sink, &d, "%s loses data when a task is replaced", svc->spec.name);
-}
-
-/* ---- Shared volumes ---- */
 
 /* A task that has another copy of a volume than the sticky slot that writes to it. */
 struct split {
@@ -72,7 +47,8 @@ static bool owner_examine(const struct store *s, const struct service *svc, cons
 
 		if (!bound->node || !slot_is_wanted(owner) ||
 		    (ret->task && !str_same(bound->node, t->node)) ||
-		    !slot_writes_for(owner, (struct slot_ref){svc, t->slot}))
+		    !slot_writes_for(owner, (struct slot_ref){svc, t->slot}) ||
+		    (other == svc && bound->slot != 1))
 			continue;
 		if (str_same(bound->node, t->node))
 			return true;
@@ -90,6 +66,11 @@ static struct split split_find(const struct store *s, const struct service *svc,
 	struct split ret = {0};
 	struct store_search w;
 
+	if (svc->sticky && service_sticky_mode(svc) == STICKY_ALWAYS && service_replicas_share(svc))
+		(void)owner_examine(s, svc, t, svc, &ret);
+	/* Without a stack, two sticky services with one volume name may well be unrelated. */
+	if (ret.task || (!stack && service_sticky_mode(svc) == STICKY_ALWAYS))
+		return ret;
 	store_search_start(&w, s,
 			   stack ? store_range_stacks(KIND_SERVICE, stack)
 				 : store_range_all(KIND_SERVICE, INDEX_STICKY));
@@ -118,13 +99,11 @@ static void split_report(const struct store *s, const struct service *svc, const
 		service_sticky_mode(svc) == STICKY_ALWAYS
 			? xstrdup("Merge the two copies, and then bind both slots to the node of "
 				  "the result with `shoal service bind`.")
-			: xasprintf(
-				  "Copy what you need to node %s. Then add the label " STICKY_LABEL
-				  "=true and `shoal service bind` it there, or keep it there with "
-				  "the label " AFFINITY_WITH_LABEL
-				  ". If separate copies are intended, set the label " STICKY_LABEL
-				  " to false, or use two names.",
-				  there);
+			: xasprintf("Copy what you need to node %s, and keep this service there "
+				    "with a "
+				    "constraint. If separate copies are intended, set the "
+				    "label " STICKY_LABEL " to false, or use two names.",
+				    there);
 	const struct problem_draft d = {.code = PROBLEM_VOLUME_SPLIT,
 					.object = &svc->o,
 					.task = x->task->o.id,
@@ -134,9 +113,8 @@ static void split_report(const struct store *s, const struct service *svc, const
 	problem_report(sink, &d, "%s uses another copy of a volume than %s", svc->spec.name, owner);
 }
 
-/* Without a stack, two sticky services with one volume name may well be unrelated. */
-static void split_check(const struct store *s, const struct service *svc, unsigned *visits,
-			const struct problem_sink *sink)
+void volume_problems(const struct store *s, const struct service *svc, unsigned *visits,
+		     const struct problem_sink *sink)
 {
 	const char *label = strmap_get(&svc->spec.labels, STICKY_LABEL);
 	unsigned start = *visits;
@@ -144,8 +122,7 @@ static void split_check(const struct store *s, const struct service *svc, unsign
 	struct store_walk w;
 
 	if (svc->pending_delete || svc->one_off || !mounts_local_volume(&svc->spec.task) ||
-	    str_same(label, "false") ||
-	    (str_same(label, "true") && !strmap_get(&svc->spec.labels, LABEL_STACK)))
+	    str_same(label, "false"))
 		return;
 	store_walk_service_tasks(&w, s, svc->o.id);
 	while (++*visits - start < LIMIT_PROBLEM_VISITS && (t = store_walk_next(&w))) {
@@ -159,11 +136,4 @@ static void split_check(const struct store *s, const struct service *svc, unsign
 			return;
 		}
 	}
-}
-
-void volume_problems(const struct store *s, const struct service *svc, unsigned *visits,
-		     const struct problem_sink *sink)
-{
-	image_volumes_check(s, svc, visits, sink);
-	split_check(s, svc, visits, sink);
 }

@@ -1,5 +1,5 @@
 /*
- * The problem of a service whose image stores data where no mount keeps it.
+ * The problem of a task that uses another copy of a volume than the slot that writes to it.
  */
 #pragma once
 

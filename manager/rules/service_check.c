@@ -15,9 +15,11 @@
 #include "manager/rules/service_check.h"
 #include "manager/rules/label_check.h"
 #include "manager/rules/service_follow.h"
+#include "manager/rules/service_sticky.h"
 #include "model/allocation/port_index.h"
 #include "model/host/probe_labels.h"
 #include "model/host/userns.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/service/swap.h"
 #include "model/value/endpoint_options.h"
@@ -222,6 +224,8 @@ static int mode_check(const struct service_spec *spec, struct err *e)
 /* Refuses canaries for a service whose positions cannot run two tasks. */
 static int canary_check(const struct service_spec *spec, struct err *e)
 {
+	const struct service as = {.spec = *spec};
+
 	if (!canary_count(&spec->labels, 1))
 		return 0;
 	if (service_is_job(spec))
@@ -233,6 +237,13 @@ static int canary_check(const struct service_spec *spec, struct err *e)
 			       "label " CANARY_LABEL ": with " STICKY_LABEL
 			       ", a canary would use the volumes of a running task; remove one of "
 			       "the labels");
+	if (service_replicas(spec) && service_overlap_is_unsafe(&as))
+		return err_set(
+			e, -EINVAL,
+			"label " CANARY_LABEL
+			": a canary would be a second writer to %.200s; remove the label, or "
+			"if the application supports that, add " STICKY_OVERLAP_LABEL "=true",
+			service_data_mount(&as)->source);
 	if (spec->mode.global && spec->endpoint)
 		LIST_EACH (p, &spec->endpoint->ports)
 			if (p->mode == PUBLISH_HOST && p->published)
@@ -277,6 +288,10 @@ static int service_labels_check(const struct service_spec *spec, struct err *e)
 
 	if (rc == 0)
 		rc = labels_validate(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, mode, e);
+	if (rc == 0 && service_is_global(spec) && sticky_mode_of(&spec->labels) != STICKY_OFF)
+		rc = err_set(e, -EINVAL,
+			     "label " STICKY_LABEL ": it applies only to replicated services and "
+			     "jobs, because a global task stays on its node; remove it");
 	if (rc == 0)
 		rc = canary_check(spec, e);
 	if (rc == 0)
@@ -286,8 +301,8 @@ static int service_labels_check(const struct service_spec *spec, struct err *e)
 	if (rc == 0)
 		rc = service_userns_check(&spec->task, e);
 	return rc < 0 ? rc
-		      : sticky_replicas_check(&spec->labels, MAX_OF(service_replicas(spec), scaled),
-					      e);
+		      : sticky_replicas_check(service_sticky_mode(&(struct service){.spec = *spec}),
+					      MAX_OF(service_replicas(spec), scaled), e);
 }
 
 int service_spec_check(const struct service_spec *spec, struct err *e)

@@ -21,7 +21,6 @@
 #include "manager/store/store_index.h"
 #include "manager/store/store_time.h"
 #include "model/service/schedule.h"
-#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
@@ -168,8 +167,7 @@ static void previous_reset_remember(struct service *s)
 /* Returns true if the service has tasks beside which canaries can run. */
 static bool service_takes_canaries(const struct service *s)
 {
-	return (s->spec.mode.global || service_replicas(&s->spec)) &&
-	       service_sticky_mode(s) == STICKY_OFF;
+	return (s->spec.mode.global || service_replicas(&s->spec)) && !service_excludes_canaries(s);
 }
 
 /* Makes a rollback keep a replica count that was set during the update. */
@@ -365,7 +363,7 @@ static void canary_labels_keep(const struct service *s, struct service_spec *to)
 	static const char *const names[] = {CANARY_LABEL, CANARY_WEIGHT_LABEL, CANARY_AUTO_LABEL};
 
 	if (!service_canary(s) || canary_count(&to->labels, 1) ||
-	    sticky_mode_of(&to->labels) != STICKY_OFF)
+	    service_excludes_canaries(&(struct service){.spec = *to, .facts = s->facts}))
 		return;
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (strmap_get(&s->spec.labels, names[i]))

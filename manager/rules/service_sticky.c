@@ -8,13 +8,13 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
-#include "base/limits/swarm/problems.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/store/store_index.h"
 #include "manager/store/store_time.h"
 #include "model/service/service_data.h"
+#include "model/service/volume_mark.h"
 #include "scheduler/scheduler.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
@@ -31,6 +31,7 @@
 struct evidence {
 	const struct task *live;   /* the newest live task on a node that is not down or drained */
 	const struct task *newest; /* the newest task that was ever assigned */
+	bool started;              /* one may have had a container, and so have left data */
 };
 
 static void newer_take(const struct task **best, const struct task *t)
@@ -39,19 +40,51 @@ static void newer_take(const struct task **best, const struct task *t)
 		*best = t;
 }
 
+static bool task_has_started(const struct task *t)
+{
+	return t->status.container ||
+	       (t->status.state >= TASK_READY && t->status.state != TASK_REJECTED);
+}
+
+static void evidence_add(const struct store *s, const struct task *t, struct evidence *known)
+{
+	newer_take(&known->newest, t);
+	known->started |= task_has_started(t);
+	if (task_is_live(t) && node_keeps_tasks(store_node(s, t->node)))
+		newer_take(&known->live, t);
+}
+
+/* Returns whether the node has refused the task, as for a missing image or bind source. */
+static bool evidence_shows_refusal(const struct evidence *known)
+{
+	return !known->started && !known->live && known->newest &&
+	       known->newest->status.state == TASK_REJECTED && task_is_over(known->newest);
+}
+
+bool service_binding_is_void(const struct store *s, const struct service *svc, uint64_t slot)
+{
+	const struct sticky_slot *bound = sticky_slot_find(svc->sticky, slot);
+	struct evidence known = {0};
+	const struct task *t;
+	struct store_walk w;
+
+	if (!bound || !bound->unused)
+		return false;
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
+		if (t->node && task_data_slot(t) == slot)
+			evidence_add(s, t, &known);
+	return evidence_shows_refusal(&known);
+}
+
 static void evidence_collect(const struct store *s, const struct service *svc,
 			     struct evidence slots[LIMIT_STICKY_SLOTS + 1])
 {
 	const struct task *t;
 	struct store_walk w;
 
-	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));) {
-		if (!t->node || t->slot > LIMIT_STICKY_SLOTS)
-			continue;
-		newer_take(&slots[t->slot].newest, t);
-		if (task_is_live(t) && node_keeps_tasks(store_node(s, t->node)))
-			newer_take(&slots[t->slot].live, t);
-	}
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
+		if (t->node && task_data_slot(t) <= LIMIT_STICKY_SLOTS)
+			evidence_add(s, t, &slots[task_data_slot(t)]);
 }
 
 /* Binds the slot to `node`, or releases it. What is known about an unchanged node is kept. */
@@ -72,6 +105,25 @@ static void binding_set(const struct store *s, struct sticky_slot *slot, const c
 	*slot = set;
 }
 
+/* Brings a slot's binding up to date with its tasks. `is_new` says that it has just been added. */
+static void binding_derive(const struct store *s, struct sticky_slot *slot,
+			   const struct evidence *known, bool is_new, bool release)
+{
+	bool unused = (slot->unused || !slot->node) && !known->started;
+
+	if (slot->requested)
+		return;
+	if (known->live || release) {
+		binding_set(s, slot, known->live ? known->live->node : NULL);
+	} else if (unused && evidence_shows_refusal(known)) {
+		binding_set(s, slot, NULL);
+		slot->released = false;
+	} else if (is_new) {
+		binding_set(s, slot, known->newest->node);
+	}
+	slot->unused = unused && slot->node;
+}
+
 struct sticky_status *service_sticky_derive(const struct store *s, const struct service *svc)
 {
 	auto_free struct evidence *known = xcalloc(LIMIT_STICKY_SLOTS + 1, sizeof *known);
@@ -84,17 +136,12 @@ struct sticky_status *service_sticky_derive(const struct store *s, const struct 
 	LIST_EACH (slot, &status->slots) {
 		if (slot->slot > LIMIT_STICKY_SLOTS)
 			continue;
-		if (!slot->requested && (known[slot->slot].live || release))
-			binding_set(s, slot,
-				    known[slot->slot].live ? known[slot->slot].live->node : NULL);
+		binding_derive(s, slot, &known[slot->slot], false, release);
 		known[slot->slot].newest = NULL;
 	}
 	for (uint64_t i = 0; i <= LIMIT_STICKY_SLOTS; i++)
 		if (known[i].newest)
-			binding_set(s, sticky_slot_put(status, i),
-				    known[i].live ? known[i].live->node
-				    : release     ? NULL
-						  : known[i].newest->node);
+			binding_derive(s, sticky_slot_put(status, i), &known[i], true, release);
 	return status;
 }
 
@@ -116,8 +163,14 @@ void service_sticky_bind(const struct store *s, struct sticky_status *status, ui
 
 void service_sticky_keep(struct service *s, struct service_spec *to)
 {
-	if (service_sticky_mode(s) > sticky_mode_of(&to->labels))
-		strmap_set(&to->labels, STICKY_LABEL, strmap_get(&s->spec.labels, STICKY_LABEL));
+	const char *label = strmap_get(&s->spec.labels, STICKY_LABEL);
+	enum sticky_mode after =
+		service_sticky_mode(&(struct service){.spec = *to, .facts = s->facts});
+
+	if (str_same(label, "true") || (label && service_sticky_mode(s) > after))
+		strmap_set(&to->labels, STICKY_LABEL, label);
+	else if (service_sticky_mode(s) > after)
+		strmap_remove(&to->labels, STICKY_LABEL);
 	if (s->sticky)
 		sticky_reset_apply(s->sticky, strmap_get(&to->labels, STICKY_RESET_LABEL));
 }
@@ -151,50 +204,79 @@ const struct service *service_exclusive_job(const struct store *s, const struct 
 
 /* ---- Volumes ---- */
 
-bool service_overlap_is_unsafe(const struct service_spec *spec)
+/* Returns whether several replicas write to all of the service's data at once anyway. */
+static bool replicas_write_together(const struct service *svc)
 {
-	return sticky_mode_of(&spec->labels) != STICKY_OFF && mounts_storing_data(&spec->task) &&
-	       !label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true");
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (service_mount_stores_data(svc, m) && !mount_is_common(m))
+			return false;
+	return service_has_replicas(&svc->spec) && !service_is_spread(svc);
 }
 
-static bool spec_asks_for_overlap(const struct service_spec *spec)
+bool service_overlap_is_unsafe(const struct service *svc)
 {
-	return label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true") ||
-	       (!service_overlap_is_unsafe(spec) &&
-		(service_is_job(spec) ? schedule_allows_overlap(spec)
-				      : update_starts_first(spec->update) ||
-						update_starts_first(spec->rollback)));
+	const struct strmap *labels = &svc->spec.labels;
+
+	return service_data_mount(svc) && svc->spec.mode.replicated &&
+	       service_sticky_mode(svc) != STICKY_OFF &&
+	       !label_is(labels, STICKY_OVERLAP_LABEL, "true") &&
+	       (strmap_get(labels, STICKY_LABEL) || !replicas_write_together(svc));
+}
+
+bool service_excludes_canaries(const struct service *svc)
+{
+	return sticky_mode_of(&svc->spec.labels) != STICKY_OFF || service_overlap_is_unsafe(svc);
+}
+
+bool service_excludes_rebalance(const struct service *svc)
+{
+	return sticky_mode_of(&svc->spec.labels) != STICKY_OFF ||
+	       service_sticky_mode(svc) == STICKY_ALWAYS;
+}
+
+/* Returns what the nodes are told about the overlap of the service's regular tasks. */
+static enum task_overlap service_overlap(const struct service *svc)
+{
+	const struct service_spec *spec = &svc->spec;
+
+	if (!mounts_storing_data(&spec->task) && !(svc->facts && svc->facts->unnamed))
+		return TASK_OVERLAP_UNKNOWN; /* a task of an earlier template may still have some */
+	if (label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true"))
+		return TASK_OVERLAP_ALLOWED;
+	if (service_overlap_is_unsafe(svc))
+		return TASK_OVERLAP_FORBIDDEN;
+	return (service_is_job(spec)
+			? schedule_allows_overlap(spec)
+			: update_starts_first(spec->update) || update_starts_first(spec->rollback))
+		       ? TASK_OVERLAP_ALLOWED
+		       : TASK_OVERLAP_FORBIDDEN;
 }
 
 enum task_overlap service_task_overlap(const struct service *svc, const struct task *t)
 {
-	if (!svc || !mounts_storing_data(&svc->spec.task))
-		return TASK_OVERLAP_UNKNOWN; /* a task of an earlier template may still have some */
-	return spec_asks_for_overlap(&svc->spec) ||
-			       (t->relocation && !service_overlap_is_unsafe(&svc->spec))
+	enum task_overlap ret = svc ? service_overlap(svc) : TASK_OVERLAP_UNKNOWN;
+
+	return ret == TASK_OVERLAP_FORBIDDEN && t->relocation && !service_overlap_is_unsafe(svc)
 		       ? TASK_OVERLAP_ALLOWED
-		       : TASK_OVERLAP_FORBIDDEN;
+		       : ret;
 }
 
 struct bytes service_task_volumes(const struct store *s, const struct task *t)
 {
 	const struct service *svc = store_service(s, t->service);
 	const struct sticky_slot *slot;
-	uint64_t number = t->slot;
+	uint64_t number = task_data_slot(t);
 
-	if (svc && svc->one_off) { /* it runs on the volumes of its origin's first slot */
+	if (svc && svc->one_off) /* it runs on the volumes of its origin's first slot */
 		svc = (const struct service *)store_named(s, KIND_SERVICE, svc->one_off->origin);
-		number = 1;
-	}
 	slot = svc ? sticky_slot_find(svc->sticky, number) : NULL;
 	if (!slot || !str_same(slot->node, t->node) || service_sticky_mode(svc) != STICKY_ALWAYS)
 		return (struct bytes){0};
 	return slot->seen;
 }
 
-/* Returns the service's new version in `out`, which is added if necessary, and its position. */
-static struct service *service_edit(const struct service *svc, int64_t now_ns, struct changes *out,
-				    size_t *ret_at)
+struct service *service_edit(const struct service *svc, int64_t now_ns, struct changes *out,
+			     size_t *ret_at)
 {
 	*ret_at = changes_find(out, KIND_SERVICE, svc->o.id);
 	if (*ret_at == out->n)
@@ -206,7 +288,8 @@ void service_task_volumes_record(const struct store *s, const struct task *t, in
 				 struct changes *out)
 {
 	const struct service *svc = store_service(s, t->service);
-	const struct sticky_slot *slot = svc ? sticky_slot_find(svc->sticky, t->slot) : NULL;
+	uint64_t number = task_data_slot(t);
+	const struct sticky_slot *slot = svc ? sticky_slot_find(svc->sticky, number) : NULL;
 	const struct template *tpl =
 		slot ? store_template(s, t->service, t->template_version) : NULL;
 	struct service as;
@@ -217,13 +300,13 @@ void service_task_volumes_record(const struct store *s, const struct task *t, in
 		return;
 	as = (struct service){.spec = svc->spec};
 	as.spec.task = tpl->spec;
-	unseen = service_slot_data(s, &as, t->slot, t->node);
+	unseen = service_slot_data(s, &as, number, t->node);
 	sticky_digest_remove(&unseen, &slot->seen);
 	sticky_digest_remove(&unseen, &slot->earlier);
 	if (unseen.n) {
 		struct service *edit = service_edit(svc, now_ns, out, &at);
 
-		sticky_digest_merge(&sticky_slot_put(edit->sticky, t->slot)->seen, &unseen);
+		sticky_digest_merge(&sticky_slot_put(edit->sticky, number)->seen, &unseen);
 		changes_edited(out, at);
 	}
 	free(unseen.p);
@@ -231,9 +314,9 @@ void service_task_volumes_record(const struct store *s, const struct task *t, in
 
 bool service_overlap_changed(const struct service *old, const struct service *cur)
 {
-	return old && old->spec_version != cur->spec_version &&
-	       mounts_storing_data(&cur->spec.task) &&
-	       spec_asks_for_overlap(&old->spec) != spec_asks_for_overlap(&cur->spec);
+	return old && (old->spec_version != cur->spec_version || cur->facts) &&
+	       service_overlap(cur) != TASK_OVERLAP_UNKNOWN &&
+	       service_overlap(old) != service_overlap(cur);
 }
 
 uint64_t store_takeover(const struct store *s)
@@ -276,12 +359,10 @@ static struct bytes slot_digest(const struct store *s, const struct service *svc
 	struct bytes ret = {0};
 
 	placeholders_set_node(&values, store_node(s, node));
-	if (!svc->spec.task.container)
-		return ret;
-	LIST_EACH (m, &svc->spec.task.container->mounts) {
+	SERVICE_MOUNTS_EACH (m, svc) {
 		auto_free char *name = NULL;
 
-		if (!mount_is_local_volume(m) || (writable && m->read_only))
+		if (!service_mount_is_local_volume(svc, m) || (writable && m->read_only))
 			continue;
 		if (ret.n == (size_t)LIMIT_STICKY_VOLUMES * STICKY_HASH_LEN ||
 		    placeholders_expand(m->source, &values, &name, NULL) < 0 ||
@@ -318,7 +399,20 @@ static void slot_subtract(const struct store *s, const struct service *svc, uint
 	free(theirs.p);
 }
 
-/* Returns whether the node has one of `volumes` that no other sticky slot there writes to. */
+bool service_borrows_from(const struct service *svc, const struct service *other)
+{
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+
+	if (!stack || str_same(stack, strmap_get(&other->spec.labels, LABEL_STACK)))
+		return false;
+	LIST_EACH (m, &svc->spec.task.container->mounts)
+		if (mount_is_local_volume(m) && !mount_is_declared(m, stack) &&
+		    service_mounts_source(other, m->source))
+			return true;
+	return false;
+}
+
+/* Returns whether the node has one of `volumes` that no unrelated slot there writes to. */
 static bool node_has_copy(const struct store *s, const struct service *svc, uint64_t slot,
 			  const char *node, const struct bytes *volumes)
 {
@@ -330,7 +424,7 @@ static bool node_has_copy(const struct store *s, const struct service *svc, uint
 	if (found.n)
 		store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while (found.n && (other = store_search_next(&w))) {
-		if (!other->sticky || other->pending_delete)
+		if (service_borrows_from(svc, other))
 			continue;
 		LIST_EACH (bound, &other->sticky->slots)
 			if (bound->node && strcmp(bound->node, node) == 0 &&
@@ -363,7 +457,7 @@ struct slot_copies service_slot_copies(const struct store *s, const struct servi
 	bool per_node = false;
 	struct store_walk w;
 
-	if (!mounts_local_volume(&svc->spec.task))
+	if (!service_local_volume(svc))
 		return ret;
 	LIST_EACH (m, &svc->spec.task.container->mounts)
 		per_node |= strstr(str_or_empty(m->source), ".Node") != NULL;
@@ -391,36 +485,18 @@ struct slot_copies service_slot_copies(const struct store *s, const struct servi
 	return ret;
 }
 
-const struct task *service_task_with_container(const struct store *s, const struct service *svc,
-					       unsigned *visits)
-{
-	const struct task *t;
-	struct store_walk w;
-	unsigned n = 0;
-
-	store_walk_service_tasks(&w, s, svc->o.id);
-	while ((t = n++ < LIMIT_PROBLEM_VISITS ? store_walk_next(&w) : NULL))
-		if (t->template_version == svc->template_version && t->status.container &&
-		    task_is_live(t))
-			break;
-	if (visits)
-		*visits += n;
-	return t;
-}
-
 /* ---- Bindings of a removed service ---- */
 
-/* Returns whether the service is sticky, and has a named volume or a writable bind mount. */
-static bool stores_on_node(const struct service_spec *spec)
+/* Returns whether the service is sticky, and has a volume or a writable bind mount. */
+static bool stores_on_node(const struct service *svc)
 {
-	if (sticky_mode_of(&spec->labels) == STICKY_OFF || !spec->task.container)
+	if (service_sticky_mode(svc) == STICKY_OFF)
 		return false;
-	LIST_EACH (m, &spec->task.container->mounts)
-		if (strcmp(str_or_empty(m->type), "volume") == 0
-			    ? str_is_set(m->source)
-			    : strcmp(str_or_empty(m->type), "bind") == 0 && !m->read_only)
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (str_same(m->type, "volume") ? str_is_set(m->source)
+						: str_same(m->type, "bind") && !m->read_only)
 			return true;
-	return false;
+	return svc->facts && svc->facts->unnamed;
 }
 
 bool service_has_one_node(const struct store *s, const struct task_spec *spec)
@@ -436,7 +512,7 @@ bool service_has_one_node(const struct store *s, const struct task_spec *spec)
 
 bool service_has_bindings(const struct service *svc)
 {
-	return svc->sticky && stores_on_node(&svc->spec);
+	return svc->sticky && stores_on_node(svc);
 }
 
 /* The hash is cryptographic, so that a token cannot choose a name that reaches another stack. */
@@ -500,7 +576,7 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 	struct bindings *kept;
 
 	LIST_EACH (slot, &status->slots) {
-		slot->requested = slot->released = false;
+		slot->requested = slot->released = slot->unused = false;
 		if (!slot->node || slot->removed)
 			continue;
 		slot->removed = now_ns;
@@ -516,6 +592,7 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 	old = store_get(s, KIND_BINDINGS, id);
 	kept = object_new(KIND_BINDINGS, id, now_ns);
 	kept->status = *status;
+	kept->facts = svc->facts ? table_dup(&mount_facts_table, svc->facts) : NULL;
 	if (old) {
 		changes_update(out, old, &kept->o, now_ns);
 		return;
@@ -561,12 +638,16 @@ void service_bindings_inherit(const struct store *s, struct service *svc, struct
 	char id[2 * HALF_ID_LEN + 1];
 	const struct bindings *kept;
 
-	if (!stores_on_node(&svc->spec))
+	if (!store_count(s, KIND_BINDINGS))
 		return;
 	bindings_id(&svc->spec, id);
 	kept = (const struct bindings *)store_get(s, KIND_BINDINGS, id);
-	if (!kept)
+	if (!kept || !stores_on_node(&(struct service){.spec = svc->spec, .facts = kept->facts}))
 		return;
+	if (kept->facts) {
+		table_free(&mount_facts_table, svc->facts);
+		svc->facts = table_dup(&mount_facts_table, kept->facts);
+	}
 	svc->sticky = table_dup(&sticky_status_table, &kept->status);
 	sticky_reset_apply(svc->sticky, strmap_get(&svc->spec.labels, STICKY_RESET_LABEL));
 	changes_delete(out, &kept->o);

@@ -21,9 +21,20 @@ void service_sticky_keep(struct service *s, struct service_spec *to);
 
 /*
  * Returns whether two tasks of one slot must not run at the same time: the service is sticky and
- * stores data on its nodes, and its labels do not allow the overlap.
+ * stores data on its nodes, and neither its labels nor its replicas show that it allows two
+ * writers.
  */
-bool service_overlap_is_unsafe(const struct service_spec *spec);
+bool service_overlap_is_unsafe(const struct service *svc);
+/* Returns whether a label or the service's data rules out additional tasks in its slots. */
+bool service_excludes_canaries(const struct service *svc);
+/* Returns whether a label or the service's data keeps its running tasks where they are. */
+bool service_excludes_rebalance(const struct service *svc);
+/* Returns whether the slot's node has refused its first task, so that the binding is about to end.
+ */
+bool service_binding_is_void(const struct store *s, const struct service *svc, uint64_t slot);
+/* Returns the service's new version in `out`, which is added if necessary, and its position. */
+struct service *service_edit(const struct service *svc, int64_t now_ns, struct changes *out,
+			     size_t *ret_at);
 /* Returns what the task's node is told about overlaps. `svc` may be NULL. */
 enum task_overlap service_task_overlap(const struct service *svc, const struct task *t);
 /* Returns a borrowed digest of the volumes that the task must find on its node. */
@@ -81,6 +92,9 @@ const struct bytes *node_volumes_reported(const struct store *s, const char *nod
 /* Returns the rank of the swarm's latest take-over, or 0. */
 uint64_t store_takeover(const struct store *s);
 
+/* Returns whether the service's stack has declared as external a volume that `other` mounts. */
+bool service_borrows_from(const struct service *svc, const struct service *other);
+
 /* The nodes that have reported a copy of a slot's data. */
 struct slot_copies {
 	LIST_OF(const struct node *) nodes;
@@ -96,10 +110,3 @@ struct slot_copies service_slot_copies(const struct store *s, const struct servi
 /* Returns a node with one of `volumes` that belongs to no other sticky slot, or NULL. */
 const struct node *service_volume_holder(const struct store *s, const struct service *svc,
 					 uint64_t slot, const struct bytes *volumes);
-
-/*
- * Returns a task of the service's current template that has reported a container, or NULL. It gives
- * up after LIMIT_PROBLEM_VISITS tasks, and adds their number to `*visits` unless that is NULL.
- */
-const struct task *service_task_with_container(const struct store *s, const struct service *svc,
-					       unsigned *visits);

@@ -8,7 +8,6 @@
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
 #include "model/service/affinity.h"
-#include "model/service/mount.h"
 #include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -17,13 +16,19 @@
 
 static bool service_can_share(const struct service *svc)
 {
-	return svc->spec.mode.replicated && mounts_local_volume(&svc->spec.task) &&
+	return (service_local_volume(svc) || service_data_mount(svc)) &&
 	       service_sticky_mode(svc) == STICKY_ALWAYS;
+}
+
+bool slot_is_follower(struct slot_ref r)
+{
+	return service_is_job(&r.svc->spec) ||
+	       (!service_data_mount(r.svc) && !strmap_get(&r.svc->spec.labels, STICKY_LABEL));
 }
 
 bool slot_writes_for(struct slot_ref a, struct slot_ref b)
 {
-	LIST_EACH (m, &a.svc->spec.task.container->mounts) {
+	SERVICE_MOUNTS_EACH (m, a.svc) {
 		auto_free char *name = m->read_only ? NULL : slot_volume_name(a.svc, a.slot, m);
 
 		if (name && slot_mounts_volume(b.svc, &b.svc->spec.task, b.slot, name))
@@ -72,12 +77,15 @@ static bool slot_set_find(const struct store *s, struct slot_ref first, slot_rel
 
 	ret->v[0] = first;
 	ret->n = 1;
-	for (size_t i = 0; stack && service_can_share(first.svc) && i < ret->n; i++) {
+	for (size_t i = 0; service_can_share(first.svc) && i < ret->n; i++) {
 		const struct service *other;
 		struct store_search w;
 
-		stack_members_start(&w, s, KIND_SERVICE, stack);
-		while ((other = stack_members_next(&w, stack)))
+		if (!add(ret, ret->v[i], ret->v[i].svc))
+			return false;
+		if (stack)
+			stack_members_start(&w, s, KIND_SERVICE, stack);
+		while (stack && (other = stack_members_next(&w, stack)))
 			if (!str_same(other->o.id, ret->v[i].svc->o.id) &&
 			    service_can_share(other) && !add(ret, ret->v[i], other))
 				return false;
@@ -96,8 +104,8 @@ static bool neighbours_select(struct slot_set *set, struct slot_ref from,
 		struct slot_ref r = {other, other->sticky->slots.v[i].slot};
 
 		if ((all || r.slot == 1 || slot_is_wanted(r)) &&
-		    str_same(other->sticky->slots.v[i].node, node) && slots_share_volume(from, r) &&
-		    !slot_set_add(set, r))
+		    str_same(other->sticky->slots.v[i].node, node) && !slot_set_has(set, r) &&
+		    slots_share_volume(from, r) && !slot_set_add(set, r))
 			return false;
 	}
 	return true;
@@ -159,15 +167,27 @@ bool services_avoid_each_other(const struct service *a, const struct service *b)
 	return service_avoids(a, b) || service_avoids(b, a);
 }
 
-/* Returns whether the service's tasks are meant for different nodes, with a volume on each. */
-static bool service_is_spread(const struct service *svc)
+bool service_replicas_share(const struct service *svc)
 {
-	if (svc->spec.task.placement && svc->spec.task.placement->max_replicas)
-		return true;
-	for (size_t i = 0; svc->spec.endpoint && i < svc->spec.endpoint->ports.n; i++)
-		if (svc->spec.endpoint->ports.v[i].mode == PUBLISH_HOST &&
-		    svc->spec.endpoint->ports.v[i].published)
+	if (!svc->spec.mode.replicated || service_is_spread(svc) || service_avoids(svc, svc))
+		return false;
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (service_mount_stores_data(svc, m) && mount_is_common(m))
 			return true;
+	return false;
+}
+
+/* Returns whether both services write to one host directory, or one writes within the other's. */
+static bool services_share_directory(const struct service *a, const struct service *b)
+{
+	SERVICE_MOUNTS_EACH (m, a) {
+		if (!service_mount_stores_data(a, m) || mount_is_local_volume(m) ||
+		    strstr(m->source, "{{"))
+			continue;
+		SERVICE_MOUNTS_EACH (o, b)
+			if (service_mount_stores_data(b, o) && mounts_share_data(m, o))
+				return true;
+	}
 	return false;
 }
 
@@ -181,15 +201,37 @@ static uint64_t partner_of(struct slot_ref r, const struct service *other)
 	struct slot_ref partner = {other, (r.slot - 1) % replicas + 1};
 
 	if (partner.slot == r.slot)
-		return slots_share_volume(r, partner) ? partner.slot : 0;
+		return slots_share_volume(r, partner) || services_share_directory(r.svc, other)
+			       ? partner.slot
+			       : 0;
 	return !service_is_spread(r.svc) && slot_writes_for(partner, r) ? partner.slot : 0;
+}
+
+/* Replicas go where the first one is. While that has no node, any other one's counts. */
+static bool replicas_add(struct slot_set *set, struct slot_ref from)
+{
+	const struct sticky_slot *first = sticky_slot_find(from.svc->sticky, 1);
+
+	if (!service_replicas_share(from.svc))
+		return true;
+	if (from.slot > 1)
+		return slot_set_add(set, (struct slot_ref){from.svc, 1});
+	if (first && first->node && !first->removed)
+		return true;
+	for (from.slot = 2; slot_is_wanted(from) && from.slot <= LIMIT_PARTNER_REPLICAS;
+	     from.slot++)
+		(void)slot_set_add(set, from);
+	return true;
 }
 
 static bool partners_add(struct slot_set *set, struct slot_ref from, const struct service *other)
 {
 	uint64_t stride = MAX_OF(service_replicas(&from.svc->spec), (uint64_t)1);
-	struct slot_ref r = {other, partner_of(from, other)};
+	struct slot_ref r = {other, 0};
 
+	if (other == from.svc)
+		return replicas_add(set, from);
+	r.slot = partner_of(from, other);
 	if (services_avoid_each_other(from.svc, other))
 		return true;
 	if (r.slot && !slot_set_add(set, r))
@@ -287,7 +329,7 @@ static bool slot_has_container(const struct store *s, struct slot_ref r)
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, s, r.svc->o.id); (t = store_walk_next(&w));)
-		if (t->slot == r.slot && t->template_version == r.svc->template_version &&
+		if (task_data_slot(t) == r.slot && t->template_version == r.svc->template_version &&
 		    t->status.state >= TASK_READY &&
 		    (t->status.state <= TASK_RUNNING ||
 		     (t->status.container && str_same(t->node, node))))

@@ -1,10 +1,10 @@
 /*
  * Sticky slots that share volumes. See docs/design/volumes.md.
  *
- * Two slots *share* a volume if they belong to different sticky services of one stack, both mount
- * it, and one of them writes to it. A slot's *group* is the slots on its node that it shares
- * volumes with, directly or through others. Its *partners* are the slots that belong on its node,
- * whether or not they have one yet.
+ * Two slots *share* a volume if they belong to one sticky service or to the sticky services and
+ * jobs of one stack, both mount it, and one of them writes to it. A slot's *group* is the slots on
+ * its node that it shares volumes with, directly or through others. Its *partners* are the slots
+ * that belong on its node, whether or not they have one yet. They may also share a host directory.
  */
 #pragma once
 
@@ -35,6 +35,10 @@ void slot_partners_find(const struct store *s, const struct service *svc, uint64
 			struct slot_set *ret);
 /* Returns whether slot `a` writes to a volume that slot `b` mounts, wherever they are. */
 bool slot_writes_for(struct slot_ref a, struct slot_ref b);
+/* Returns whether the slot is a job's, or only reads the data that binds it. */
+bool slot_is_follower(struct slot_ref r);
+/* Returns whether the service's replicas write to common data, and so belong on one node. */
+bool service_replicas_share(const struct service *svc);
 /* Returns whether an affinity rule keeps the two services' tasks on different nodes. */
 bool services_avoid_each_other(const struct service *a, const struct service *b);
 /* Returns whether the service has enough replicas for a task in the slot. */

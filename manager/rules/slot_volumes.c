@@ -67,7 +67,8 @@ char *slot_volume_name(const struct service *svc, uint64_t slot, const struct mo
 		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
 	char *ret = NULL;
 
-	if (!mount_is_local_volume(m) || placeholders_expand(m->source, &values, &ret, NULL) < 0)
+	if (!service_mount_is_local_volume(svc, m) ||
+	    placeholders_expand(m->source, &values, &ret, NULL) < 0)
 		return NULL;
 	return ret;
 }
@@ -75,9 +76,10 @@ char *slot_volume_name(const struct service *svc, uint64_t slot, const struct mo
 bool slot_mounts_volume(const struct service *svc, const struct task_spec *spec, uint64_t slot,
 			const char *name)
 {
-	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++) {
-		auto_free char *mounted =
-			slot_volume_name(svc, slot, &spec->container->mounts.v[i]);
+	const struct service as = {.spec.task = *spec, .facts = svc->facts};
+
+	SERVICE_MOUNTS_EACH (m, &as) {
+		auto_free char *mounted = slot_volume_name(svc, slot, m);
 
 		if (str_same(mounted, name))
 			return true;
@@ -87,10 +89,8 @@ bool slot_mounts_volume(const struct service *svc, const struct task_spec *spec,
 
 bool slot_writes_volumes(const struct service *svc)
 {
-	const struct container_spec *c = svc->spec.task.container;
-
-	for (size_t i = 0; c && i < c->mounts.n; i++)
-		if (mount_is_local_volume(&c->mounts.v[i]) && !c->mounts.v[i].read_only)
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (service_mount_is_local_volume(svc, m) && !m->read_only)
 			return true;
 	return false;
 }
@@ -241,8 +241,10 @@ bool slot_may_use_node(const struct store *s, const struct service *svc, uint64_
 bool slot_volumes_are_mounted(const struct slot_data *d, const struct service *svc,
 			      const struct task_spec *spec, uint64_t slot)
 {
-	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++) {
-		auto_free char *name = slot_volume_name(svc, slot, &spec->container->mounts.v[i]);
+	const struct service as = {.spec.task = *spec, .facts = svc->facts};
+
+	SERVICE_MOUNTS_EACH (m, &as) {
+		auto_free char *name = slot_volume_name(svc, slot, m);
 
 		if (name && strmap_get(&d->volumes, name))
 			return true;
@@ -255,7 +257,7 @@ bool task_uses_slot_volumes(const struct store *s, const struct slot_data *d, co
 	const struct service *svc = store_service(s, t->service);
 	const struct template *made = store_template(s, t->service, t->template_version);
 
-	return svc && made && !slot_data_covers(d, t->service, t->slot) &&
+	return svc && made && !slot_data_covers(d, t->service, task_data_slot(t)) &&
 	       slot_volumes_are_mounted(d, svc, &made->spec, t->slot);
 }
 

@@ -264,12 +264,11 @@ static bool path_is_system(const char *path)
 		"/etc/os-release", "/etc/passwd", "/etc/resolv.conf", "/etc/ssl/certs",
 		"/etc/timezone", "/tmp/.X11-unix", "/usr/bin", "/usr/lib", "/usr/libexec",
 		"/usr/local/bin", "/usr/sbin", "/usr/share/zoneinfo", "/var/lib/containerd",
-		"/var/lib/docker/containers", "/var/log/journal", "/var/run"};
+		"/var/lib/docker/containers", "/var/cache", "/var/log", "/var/run"};
 	/* These also have applications' directories below them. */
 	static const char *const parents[] = {
 		"/", "/etc", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/docker",
-		"/var/lib/docker/volumes", "/var/lib/shoal", "/var/lib/shoal/volumes", "/var/log",
-		"/var/tmp"};
+		"/var/lib/docker/volumes", "/var/lib/shoal", "/var/lib/shoal/volumes", "/var/tmp"};
 	/* clang-format on */
 	const char *suffix = str_or_empty(strrchr(path, '.'));
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "model/value/labels.h"
@@ -53,9 +54,17 @@ static bool mount_is_shared(const struct service *svc, const struct mount *m)
 	return svc->facts && strs_has(&svc->facts->shared, m->source);
 }
 
+/* Returns whether each task gets another source, so that no later task can find the data. */
+static bool mount_is_per_task(const struct service *svc, const struct mount *m)
+{
+	return service_is_job(&svc->spec)
+		       ? strstr(m->source, ".Task.") != NULL
+		       : strstr(m->source, ".Task.ID") || strstr(m->source, ".Task.Name");
+}
+
 bool service_mount_stores_data(const struct service *svc, const struct mount *m)
 {
-	return mount_stores_data(m) && !mount_is_shared(svc, m);
+	return mount_stores_data(m) && !mount_is_shared(svc, m) && !mount_is_per_task(svc, m);
 }
 
 const struct mount *service_data_mount(const struct service *svc)
@@ -79,15 +88,58 @@ const struct mount *service_local_volume(const struct service *svc)
 	return NULL;
 }
 
+bool service_mounts_source(const struct service *svc, const char *source)
+{
+	if (svc->spec.task.container)
+		LIST_EACH (m, &svc->spec.task.container->mounts)
+			if (str_same(m->source, source))
+				return true;
+	return false;
+}
+
+bool mount_is_common(const struct mount *m)
+{
+	return !strstr(m->source, ".Task.") && !strstr(m->source, ".Node.");
+}
+
+/* ---- Placement ---- */
+
+bool service_has_slots(const struct service *svc)
+{
+	return svc->spec.mode.replicated || (svc->spec.mode.replicated_job && !svc->one_off);
+}
+
+bool service_has_replicas(const struct service_spec *spec)
+{
+	return service_replicas(spec) > 1 || label_number(&spec->labels, AUTOSCALE_MAX_LABEL) > 1;
+}
+
+bool service_is_spread(const struct service *svc)
+{
+	const struct placement *placement = svc->spec.task.placement;
+
+	if (placement && (placement->max_replicas || placement->preferences.n))
+		return true;
+	for (size_t i = 0; svc->spec.endpoint && i < svc->spec.endpoint->ports.n; i++)
+		if (svc->spec.endpoint->ports.v[i].mode == PUBLISH_HOST &&
+		    svc->spec.endpoint->ports.v[i].published)
+			return true;
+	return false;
+}
+
 enum sticky_mode service_sticky_mode(const struct service *svc)
 {
+	const struct mount_facts *facts = svc->facts;
+
 	if (strmap_get(&svc->spec.labels, STICKY_LABEL))
 		return sticky_mode_of(&svc->spec.labels);
-	if (!svc->spec.mode.replicated)
+	if (!service_has_slots(svc))
 		return STICKY_OFF;
-	if (service_data_mount(svc))
+	if (service_data_mount(svc) || (facts && facts->reads))
 		return STICKY_ALWAYS;
-	return svc->facts && svc->facts->unnamed ? STICKY_PREFER : STICKY_OFF;
+	return facts && facts->unnamed && service_replicas(&svc->spec) <= LIMIT_STICKY_SLOTS
+		       ? STICKY_PREFER
+		       : STICKY_OFF;
 }
 
 /* ---- Unnamed volumes ---- */

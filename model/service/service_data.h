@@ -27,6 +27,18 @@ bool service_mount_is_local_volume(const struct service *svc, const struct mount
 /* Returns the first such mount, or NULL. */
 const struct mount *service_local_volume(const struct service *svc);
 
+/* Returns whether the specification has a mount with this source. */
+bool service_mounts_source(const struct service *svc, const char *source);
+
+/* Returns whether the service can have bindings: it is replicated, or a replicated job. */
+bool service_has_slots(const struct service *svc);
+/* Returns whether it has several replicas, or may be scaled to several automatically. */
+bool service_has_replicas(const struct service_spec *spec);
+/* Returns whether its tasks are meant for different nodes, with a volume on each. */
+bool service_is_spread(const struct service *svc);
+/* Returns whether all its replicas use the same files through the mount, if they share a node. */
+bool mount_is_common(const struct mount *m);
+
 /*
  * Returns the mode that the label names. Without the label, a service with data waits for its
  * node, and one whose unnamed volumes hold none only prefers it. `svc` needs only its

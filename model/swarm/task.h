@@ -305,6 +305,12 @@ static inline int64_t task_start_ns(const struct task *t)
 	return t->not_before > t->o.created ? t->not_before : t->o.created;
 }
 
+/* Returns the slot whose binding the task uses. All tasks of a job use that of slot 1. */
+static inline uint64_t task_data_slot(const struct task *t)
+{
+	return t->iteration ? 1 : t->slot;
+}
+
 /* Returns whether the task is wanted and has not ended. */
 static inline bool task_is_live(const struct task *t)
 {

@@ -221,12 +221,14 @@ struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot)
 	return &status->slots.v[at];
 }
 
-int sticky_replicas_check(const struct strmap *labels, uint64_t replicas, struct err *e)
+int sticky_replicas_check(enum sticky_mode mode, uint64_t replicas, struct err *e)
 {
-	if (sticky_mode_of(labels) == STICKY_OFF || replicas <= LIMIT_STICKY_SLOTS)
+	if (mode == STICKY_OFF || replicas <= LIMIT_STICKY_SLOTS)
 		return 0;
-	return err_set(e, -EINVAL,
-		       "a service with the label " STICKY_LABEL " can have at most %u "
-		       "replicas: split it into several services",
-		       LIMIT_STICKY_SLOTS);
+	return err_set(
+		e, -EINVAL,
+		"a service that keeps data on its nodes can have at most %u replicas: split "
+		"it into several services, or mark the data as a cache with the label " STICKY_LABEL
+		"=false",
+		LIMIT_STICKY_SLOTS);
 }

@@ -81,5 +81,5 @@ struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot)
 const struct sticky_slot *sticky_slot_find(const struct sticky_status *status, uint64_t slot);
 /* Returns the node of a slot, or NULL if it has none. `status` may be NULL. */
 const char *sticky_node(const struct sticky_status *status, uint64_t slot);
-/* Returns -EINVAL if a service with these labels cannot have this many replicas. */
-int sticky_replicas_check(const struct strmap *labels, uint64_t replicas, struct err *e);
+/* Returns -EINVAL if a service in this mode cannot have this many replicas. */
+int sticky_replicas_check(enum sticky_mode mode, uint64_t replicas, struct err *e);

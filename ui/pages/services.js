@@ -121,7 +121,7 @@ function tabView(id, tab, signal) {
   let slotView;
   const slots = () => (slotView ??= lazy(import("../parts/slots.js"), signal, m => m.slotPanel(id, signal)))();
   return s => [canaryPanel(s), problemPanel(problemsOf(s.ID)), !s.Deployment?.Canary && progress(s),
-    s.Spec.Labels?.["shoal.placement.sticky"] === "true" && h("div", null, ...slots()), charts(), tasks(),
+    s.WaitsForData && h("div", null, ...slots()), charts(), tasks(),
     details(s, addresses(s))];
 }
 

@@ -197,9 +197,9 @@ function drainEffect(node) {
   const others = [...state.node.values()].filter(n => n.ID !== node && n.Spec.Availability === "active" && n.Status.State === "ready");
   /** @param {Task} task */
   const sticky = task => state.service.get(task.ServiceID)?.Spec.Labels?.["shoal.placement.sticky"];
-  const staying = tasks.filter(task => sticky(task) === "true" ||
+  const staying = tasks.filter(task => state.service.get(task.ServiceID)?.WaitsForData ||
     !others.some(other => (task.Spec.Placement?.Constraints ?? []).every(constraint => meets(other, constraint))));
-  const emptied = tasks.filter(task => !staying.includes(task) && sticky(task) !== "false" &&
+  const emptied = tasks.filter(task => !staying.includes(task) && sticky(task) === "prefer" &&
     task.Spec.ContainerSpec.Mounts?.some(m => m.Type === "volume" && !m.ReadOnly && !m.VolumeOptions?.DriverConfig?.Name));
   /** @param {Task[]} some @param {string} what */
   const named = (some, what) => some.length ? ` ${what}: ${some.map(taskName).sort().join(", ")}.` : "";

@@ -8,6 +8,7 @@
 #define LIMIT_SLOT_VOLUME_NAME 200  /* bytes of their names, which leaves room for a suffix */
 #define LIMIT_SLOT_CLEANUPS 16u     /* unfinished cleanups of one slot on its former nodes */
 #define LIMIT_GROUP_SLOTS 32u       /* slots that share volumes, and are treated as one */
+#define LIMIT_PARTNER_REPLICAS 8u   /* replicas of one volume that choose their node together */
 #define LIMIT_VOLUME_ORDERS 8192u   /* orders of one node, and results in one report */
 #define LIMIT_VOLUME_GREETINGS 256u /* streams from other nodes that have not named an order */
 

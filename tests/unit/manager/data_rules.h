@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 #include "scheduler/scheduler.h"
@@ -88,10 +89,10 @@ static inline const char *binding_rule_broken(const struct store *s, const struc
 					      const struct task *cur)
 {
 	const struct service *svc = cur ? store_service(s, cur->service) : NULL;
-	const char *node = svc ? sticky_node(svc->sticky, cur->slot) : NULL;
+	const char *node = svc ? sticky_node(svc->sticky, task_data_slot(cur)) : NULL;
 
 	if (!node || !rule_is_earlier(&svc->o, &cur->o) ||
-	    sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS || !cur->node || (old && old->node))
+	    service_sticky_mode(svc) != STICKY_ALWAYS || !cur->node || (old && old->node))
 		return NULL;
 	return strcmp(node, cur->node) == 0 ? NULL : "it is assigned away from its slot's node";
 }
@@ -112,7 +113,7 @@ static inline bool rollback_begins(const struct service *old, const struct servi
 
 /*
  * A rollback keeps the sticky label, and only a reset value that is new to the service releases a
- * slot. `used` holds the service's earlier values between calls.
+ * slot that has had a container. `used` holds the service's earlier values between calls.
  */
 static inline const char *release_rule_broken(const struct service *old, const struct service *cur,
 					      unsigned *used)
@@ -122,7 +123,8 @@ static inline const char *release_rule_broken(const struct service *old, const s
 	bool is_new = ((value | before) & ~*used) != 0;
 
 	if (old && rollback_begins(old, cur)) {
-		if (sticky_mode_of(&cur->spec.labels) < sticky_mode_of(&old->spec.labels))
+		if (service_sticky_mode(cur) < service_sticky_mode(old) &&
+		    (strmap_get(&old->spec.labels, STICKY_LABEL) || service_data_mount(cur)))
 			return "its rollback weakens its sticky placement";
 		*used |= value;
 	}
@@ -130,10 +132,11 @@ static inline const char *release_rule_broken(const struct service *old, const s
 		*used = 0;
 	if (cur->sticky)
 		*used |= reset_bit(cur->sticky->reset);
-	if (!old || !old->sticky || is_new || sticky_mode_of(&cur->spec.labels) == STICKY_OFF)
+	if (!old || !old->sticky || is_new || service_sticky_mode(cur) == STICKY_OFF)
 		return NULL;
 	LIST_EACH (slot, &old->sticky->slots)
-		if (slot->node && !slot->removed && !sticky_node(cur->sticky, slot->slot))
+		if (slot->node && !slot->removed && !slot->unused &&
+		    !sticky_node(cur->sticky, slot->slot))
 			return "a slot is released without a new reset value";
 	return NULL;
 }

@@ -219,8 +219,8 @@ static void the_labels_are_validated(void **state)
 
 	strmap_set(&labels, STICKY_LABEL, "true");
 	assert_ok(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e), &e);
-	assert_ok(sticky_replicas_check(&labels, most, &e), &e);
-	assert_int_equal(sticky_replicas_check(&labels, more, &e), -EINVAL);
+	assert_ok(sticky_replicas_check(sticky_mode_of(&labels), most, &e), &e);
+	assert_int_equal(sticky_replicas_check(sticky_mode_of(&labels), more, &e), -EINVAL);
 	assert_int_equal(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_ANY, &e), -EINVAL);
 	strmap_set(&labels, STICKY_LABEL, "yes");
 	assert_int_equal(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e),

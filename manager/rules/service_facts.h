@@ -1,0 +1,21 @@
+/*
+ * Learning a service's mount facts (model/swarm/mount_facts.h) from its tasks and its stack.
+ */
+#pragma once
+
+#include "manager/store/changes.h"
+#include "manager/store/store.h"
+
+/* Returns whether a task's status can add to the facts of its service. */
+bool task_status_has_facts(const struct task_status *status);
+/* Adds to `out` what the node's report `status` of the task shows about its service's mounts. */
+void service_facts_record(const struct store *s, const struct task *t,
+			  const struct task_status *status, int64_t now_ns, struct changes *out);
+/* Returns the facts, brought up to date with the tasks and the stack, or NULL. Free them. */
+struct mount_facts *service_facts_derive(const struct store *s, const struct service *svc);
+/* Returns whether the two are equal. Either may be NULL. */
+bool mount_facts_equal(const struct mount_facts *a, const struct mount_facts *b);
+/* Returns whether the service is in a stack, and mounts a local volume read-only. */
+bool service_may_read_data(const struct service *svc);
+/* Returns whether the facts have yet to say that the service reads another one's data. */
+bool service_facts_are_outdated(const struct store *s, const struct service *svc);
