@@ -6,11 +6,13 @@
 #include "manager/access/access_follow.h"
 #include "manager/manager_backup.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/snapshot_doubts.h"
 #include "manager/rules/stack_state.h"
 #include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
+#include "model/value/backup_labels.h"
 #include "model/value/features.h"
 #include "model/value/identity.h"
 
@@ -37,6 +39,31 @@ bool snapshot_suits_slot(const struct store *s, const struct restic_snapshot *sn
 		if (!strs_has(&snapshot->volumes, volume->key))
 			return false;
 	return true;
+}
+
+bool snapshot_restores_slot(const struct store *s, const struct restic_snapshot *snapshot,
+			    const struct service *svc, uint64_t slot)
+{
+	CLEANUP(strmap_done) struct strmap volumes = {0};
+	struct slot_set group;
+	bool ret = false;
+
+	if (snapshot_suits_slot(s, snapshot, svc, slot))
+		return true;
+	if (snapshot->is_state ||
+	    !str_same(snapshot->stack, strmap_get(&svc->spec.labels, LABEL_STACK)) ||
+	    slot_volumes_read(svc, slot, &volumes, NULL) < 0)
+		return false;
+	LIST_EACH (volume, &volumes)
+		if (!strs_has(&snapshot->volumes, volume->key))
+			return false;
+	if (labels_configure_backups(&svc->spec.labels) &&
+	    !str_same(snapshot->service, svc->spec.name))
+		return false; /* its own backups may have run its command */
+	slot_group_find(s, svc, slot, &group);
+	LIST_EACH (r, &group)
+		ret |= snapshot_is_of_slot(snapshot, r->svc, r->slot);
+	return ret;
 }
 
 static bool service_keeps_nodes(const struct service *svc)
@@ -144,12 +171,46 @@ static void choices_find(const struct candidates *c, const struct restic_snapsho
 	}
 }
 
-/* The state may be older than the first task of a slot, or have a binding that would expire. */
+/* Returns the node of a slot that belongs beside this one, or else `lost`. */
+static const char *partner_node(const struct store *s, const struct service *svc, uint64_t slot,
+				const char *lost)
+{
+	struct slot_set partners;
+
+	slot_partners_find(s, svc, slot, &partners);
+	LIST_EACH (r, &partners)
+		if (sticky_node(r->svc->sticky, r->slot))
+			return sticky_node(r->svc->sticky, r->slot);
+	return lost;
+}
+
+/* Binds the slot to a lost node, unless it has a binding that lasts. */
+static void slot_bind_lost(const struct store *s, struct service *edit, uint64_t slot,
+			   const char *lost)
+{
+	const struct sticky_slot *bound = sticky_slot_find(edit->sticky, slot);
+	auto_free char *node = NULL;
+
+	if (slot > LIMIT_STICKY_SLOTS)
+		return;
+	if (!bound || !bound->node || bound->removed) {
+		node = xstrdup(partner_node(s, edit, slot, lost));
+		service_sticky_bind(s, edit->sticky, slot, node, false);
+	}
+	sticky_slot_put(edit->sticky, slot)->unused = false;
+}
+
+/*
+ * Binds every slot that may have had data, so that none starts empty. The state may be older than
+ * the first task of a slot, be that of a release that has not bound the service, or have a binding
+ * that would expire.
+ */
 static void service_bind_lost(const struct store *s, const struct service *svc,
 			      const struct restic_snapshots *list, const struct strs *origins,
 			      struct changes *out)
 {
 	struct service *edit = object_clone(&svc->o);
+	uint64_t slots = MAX_OF(service_replicas(&svc->spec), (uint64_t)1);
 	const struct object *lost;
 	struct store_walk w;
 
@@ -157,14 +218,13 @@ static void service_bind_lost(const struct store *s, const struct service *svc,
 	lost = store_walk_next(&w);
 	table_free(&sticky_status_table, edit->sticky);
 	edit->sticky = service_sticky_derive(s, svc);
-	LIST_EACH (snapshot, list) {
-		const struct sticky_slot *slot = sticky_slot_find(edit->sticky, snapshot->slot);
-
-		if (lost && snapshot->slot <= LIMIT_STICKY_SLOTS &&
-		    snapshot_suits_slot(s, snapshot, svc, snapshot->slot) &&
-		    strs_has(origins, snapshot->swarm) && (!slot || !slot->node || slot->removed))
-			service_sticky_bind(s, edit->sticky, snapshot->slot, lost->id, false);
-	}
+	edit->sticky->fresh = false;
+	LIST_EACH (snapshot, list)
+		if (lost && snapshot_suits_slot(s, snapshot, svc, snapshot->slot) &&
+		    strs_has(origins, snapshot->swarm))
+			slot_bind_lost(s, edit, snapshot->slot, lost->id);
+	for (uint64_t slot = 1; lost && service_data_mount(svc) && slot <= slots; slot++)
+		slot_bind_lost(s, edit, slot, lost->id);
 	changes_update(out, &svc->o, &edit->o, svc->o.updated);
 }
 

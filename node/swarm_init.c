@@ -89,6 +89,8 @@ static struct cluster *cluster_create(const struct swarm_init *r)
 	c->plain_accepted = r->encrypt && !*r->encrypt;
 	if (c->encrypted)
 		c->feature_level = FEATURE_ENCRYPT_ALL;
+	if (c->spec.standby)
+		c->feature_level = FEATURE_DATA_DEFAULTS;
 	return c;
 }
 

@@ -454,6 +454,8 @@ static const char *changing_flag(const struct swarm *s, const struct swarm_init 
 		flag = "--progress-deadline";
 	else if (want->service_defaults && !str_same(publish_default(want), publish_default(&now)))
 		flag = "--default-publish-on";
+	else if (want->standby)
+		flag = "Standby";
 	else if (want->dispatcher.heartbeat_period &&
 		 want->dispatcher.heartbeat_period != now.dispatcher.heartbeat_period)
 		flag = "--dispatcher-heartbeat";

@@ -87,7 +87,7 @@ static bool snapshot_is_wanted(const struct restic_snapshot *s, const void *arg)
 {
 	const struct wanted_slot *w = arg;
 
-	return snapshot_suits_slot(w->store, s, w->svc, w->slot);
+	return snapshot_restores_slot(w->store, s, w->svc, w->slot);
 }
 
 /*

@@ -24,7 +24,6 @@
 #include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
-#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
 
@@ -167,10 +166,8 @@ void api_service_defaults(struct service_spec *ret)
 		labels_normalize(&ret->task.container->labels);
 	if (!m->replicated && !m->global && !m->replicated_job && !m->global_job)
 		m->replicated = xcalloc(1, sizeof *m->replicated);
-	if (m->replicated) {
+	if (m->replicated)
 		default_set(&m->replicated->replicas, 1);
-		labels_imply_sticky(&ret->labels);
-	}
 	if (m->replicated_job) {
 		default_set(&m->replicated_job->max_concurrent, 1);
 		default_set(&m->replicated_job->total_completions,
@@ -271,13 +268,17 @@ static int rollback_arg(struct api_req *r, struct control_request *ret)
 		       text);
 }
 
-/* Reads ?registryAuthFrom=, which selects the credentials to keep if the request has none. */
-static int registry_arg(struct api_req *r, bool *ret_before)
+/*
+ * Reads ?registryAuthFrom=, which selects the credentials to keep if the request has none. Clients
+ * send "spec" when they have edited the stored spec, and not when they deploy a file.
+ */
+static int registry_arg(struct api_req *r, struct control_request *ret)
 {
 	const char *text = http_req_arg(r->http, "registryAuthFrom");
 
-	*ret_before = text && strcmp(text, "previous-spec") == 0;
-	if (!text || !*text || *ret_before || strcmp(text, "spec") == 0)
+	ret->auth_before = text && strcmp(text, "previous-spec") == 0;
+	ret->force = text && strcmp(text, "spec") == 0;
+	if (!text || !*text || ret->auth_before || ret->force)
 		return 0;
 	return err_set(&r->err, -EINVAL,
 		       "unsupported registryAuthFrom %.60s: it must be spec or previous-spec",
@@ -296,8 +297,8 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	ret->caller = &r->caller;
 	ret->id = (char *)(uintptr_t)r->vars[0];
 	ret->no_rerun = !query_bool(r->query, "rerun", true);
-	if (rollback_arg(r, ret) < 0 || registry_arg(r, &ret->auth_before) < 0 ||
-	    check_arg(r, &ret->check) < 0 || api_version_arg(r, &ret->version, &r->err) < 0)
+	if (rollback_arg(r, ret) < 0 || registry_arg(r, ret) < 0 || check_arg(r, &ret->check) < 0 ||
+	    api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;
 	if (ret->to_version) /* an older leader would only report that the spec is missing */
 		return m ? control_feature_check(manager_store(m), FEATURE_HISTORY,

@@ -117,6 +117,19 @@ static void info_deadline(struct cli *c, int64_t ns)
 	(void)fprintf(c->out, "  Progress Deadline: %s\n", ns ? text : "none");
 }
 
+/* `standby` is NULL unless `swarm update` has set it. */
+static void info_standby(struct cli *c, const json_t *standby)
+{
+	char text[DURATION_TEXT_MAX];
+
+	if (!standby)
+		return;
+	duration_format(view_number(standby, "Interval"), text);
+	(void)fprintf(c->out, "  Standby: %s\n  Standby Failover: %s\n",
+		      view_number(standby, "Interval") ? text : "off",
+		      json_is_true(view_at(standby, "AutomaticFailover")) ? "auto" : "manual");
+}
+
 static void info_swarm(struct cli *c, const json_t *s)
 {
 	(void)fprintf(c->out, " Swarm: %s\n", view_text(s, "LocalNodeState"));
@@ -137,6 +150,7 @@ static void info_swarm(struct cli *c, const json_t *s)
 		if (view_at(s, "Cluster.Spec.ServiceDefaults.PublishOn"))
 			(void)fprintf(c->out, "  Default Publish On: %s\n",
 				      view_text(s, "Cluster.Spec.ServiceDefaults.PublishOn"));
+		info_standby(c, view_at(s, "Cluster.Spec.Standby"));
 		if (json_is_true(view_at(s, "Cluster.Encrypted")))
 			(void)fprintf(c->out, "  Traffic Between Nodes: encrypted\n");
 		info_keys(c, view_at(s, "Cluster"));

@@ -16,6 +16,7 @@
 #include "cli/service_view.h"
 #include "cli/slot_list.h"
 #include "cli/text.h"
+#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
 struct kind {
@@ -132,11 +133,19 @@ static int inspect(struct cli *c, const struct flags *f, const char *type)
 /* --pretty */
 
 /* Inserts the service's standby copies before the empty line that ends its summary. */
-static int standbys_show(struct cli *c, const char *service, struct buf *ret, struct err *e)
+static int standbys_show(struct cli *c, const struct service *svc, struct buf *ret, struct err *e)
 {
 	struct list_slot_view slots = {0};
-	int rc = slots_get(c, service, &slots, e);
+	bool expected = labels_ask_for(&svc->spec.labels, STANDBY_LABEL);
+	/* Only a label shows that the daemon knows slots. */
+	int rc = slots_get(c, svc->o.id, &slots, expected ? e : NULL);
 
+	LIST_EACH (v, &slots.list)
+		expected |= v->d.standby != NULL;
+	if (!expected) {
+		table_done(&list_slot_view_table, &slots);
+		return 0;
+	}
 	buf_cut(ret, ret->len - 1);
 	buf_adds(ret, "Standby copies:\n");
 	LIST_EACH (v, &slots.list) {
@@ -193,8 +202,8 @@ static int service_show(struct cli *c, const char *name, struct buf *ret, struct
 		rc = publish_default_get(c, &publish_on, e);
 	if (rc == 0)
 		pretty_service(&v.s, &networks, publish_on, clock_wall_ns(), ret);
-	if (rc == 0 && strmap_get(&v.s.spec.labels, STANDBY_LABEL))
-		rc = standbys_show(c, v.s.o.id, ret, e);
+	if (rc == 0 && v.s.spec.task.container && v.s.spec.task.container->mounts.n)
+		rc = standbys_show(c, &v.s, ret, e);
 	strs_done(&networks);
 	table_done(&service_view_table, &v);
 	return rc;

@@ -81,7 +81,12 @@ static const struct flag init_flags[] = {
 	{"force-new-cluster", 0, FLAG_BOOL, "Force create a new cluster from current state"},
 	{"listen-addr", 0, FLAG_STRING, "Listen address (default 0.0.0.0:2377)"},
 };
-static const struct flag swarm_update_flags[] = {SWARM_FLAGS};
+static const struct flag swarm_update_flags[] = {
+	SWARM_FLAGS,
+	{"standby", 0, FLAG_STRING,
+	 "Keep a standby copy of each slot's volumes, updated at this interval (default off)"},
+	{"standby-failover", 0, FLAG_STRING,
+	 "Failover to standby copies (manual, auto); auto discards the last writes"}};
 
 /* clang-format off */
 /* The flags that `swarm join` and `node add` share. */

@@ -180,6 +180,7 @@ int cli_service_plan(struct cli *c, const struct flags *f)
 	if (rc == 0) {
 		version = xasprintf("%" PRIu64, s.s.o.version.index);
 		path_add(&path, "/services/%/plan", s.s.o.id);
+		path_query(&path, "registryAuthFrom", "spec"); /* as service_put() does */
 		path_query(&path, "version", version);
 		if (flag_true(f, "rollback"))
 			path_query(&path, "rollback", target);

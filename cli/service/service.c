@@ -71,6 +71,8 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 	path_query(&path, "version", version);
 	if (rollback)
 		path_query(&path, "rollback", rollback);
+	else /* as with Docker's client, this tells an edit from the deployment of a file */
+		path_query(&path, "registryAuthFrom", "spec");
 	if (check)
 		path_query(&path, "check", check);
 	rc = call_read(c, "POST", buf_text(&path), body, &id_view_table, &answer, e);

@@ -343,6 +343,22 @@ static int encryption_update(struct cli *c, const struct flags *f, struct err *e
 	return encryption_set(c, flag_true(f, "encrypt"), e);
 }
 
+/* A daemon of an earlier release drops the field. `sent` may be NULL. */
+static int standby_confirm(struct cli *c, const json_t *sent, struct err *e)
+{
+	json_auto_t *swarm = NULL;
+
+	if (!view_number(sent, "Interval") && !json_is_true(view_at(sent, "AutomaticFailover")))
+		return 0;
+	if (swarm_read(c, &swarm, e) < 0)
+		return e->code;
+	return view_at(swarm, "Spec.Standby") ? 0
+					      : err_set(e, -ENOSYS,
+							"the daemon has ignored --standby: upgrade "
+							"all managers, and repeat "
+							"this command");
+}
+
 int cli_swarm_update(struct cli *c, const struct flags *f)
 {
 	json_auto_t *swarm = NULL;
@@ -365,7 +381,9 @@ int cli_swarm_update(struct cli *c, const struct flags *f)
 	was_on = swarm_autolocks(swarm);
 	if (swarm_spec_apply(f, view_at(swarm, "Spec"), view_text(swarm, "TLSInfo.TrustRoot"), &e) <
 		    0 ||
-	    swarm_write(c, swarm, NULL, &e) < 0)
+	    swarm_standby_apply(f, view_at(swarm, "Spec"), &e) < 0 ||
+	    swarm_write(c, swarm, NULL, &e) < 0 ||
+	    standby_confirm(c, view_at(swarm, "Spec.Standby"), &e) < 0)
 		return cli_fail(c, &e);
 	(void)fprintf(c->out, "Swarm updated.\n");
 	if (!was_on && swarm_autolocks(swarm) && unlock_key_print(c, false, &e) < 0)

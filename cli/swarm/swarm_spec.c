@@ -7,11 +7,13 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "cli/call.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/views.h"
+#include "model/value/backup_labels.h"
 
 #define EXTERNAL_CA_FORM "write protocol=cfssl,url=URL[,cacert=FILE]"
 
@@ -113,6 +115,26 @@ int swarm_spec_apply_ca(const struct flags *f, json_t *spec, const char *root, s
 			return e->code;
 	if (flag_is_set(f, "external-ca"))
 		swarm_spec_set(spec, "CAConfig", "ExternalCAs", json_incref(list));
+	return 0;
+}
+
+int swarm_standby_apply(const struct flags *f, json_t *spec, struct err *e)
+{
+	const char *interval = flag_text(f, "standby"), *mode = flag_text(f, "standby-failover");
+	int64_t ns = 0;
+
+	if (interval && strcmp(interval, PROTECTION_OFF) != 0 && duration_parse(interval, &ns) < 0)
+		return err_set(e, -EINVAL,
+			       "invalid --standby \"%.60s\": use a duration such as 1m, or off",
+			       interval);
+	if (mode && strcmp(mode, "manual") != 0 && strcmp(mode, "auto") != 0)
+		return err_set(e, -EINVAL,
+			       "invalid --standby-failover \"%.60s\": use manual or auto", mode);
+	if (interval)
+		swarm_spec_set(spec, "Standby", "Interval", json_integer(ns));
+	if (mode)
+		swarm_spec_set(spec, "Standby", "AutomaticFailover",
+			       json_boolean(strcmp(mode, "auto") == 0));
 	return 0;
 }
 

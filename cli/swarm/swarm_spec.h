@@ -30,3 +30,5 @@ int swarm_spec_apply_ca(const struct flags *f, json_t *spec, const char *root, s
 void swarm_spec_set(json_t *spec, const char *section, const char *key, json_t *value);
 /* Reads a PEM file into a JSON string. Release `*ret` with json_decref(). */
 int swarm_pem_read(const char *path, json_t **ret, struct err *e);
+/* Applies the flags of `swarm update` about standby copies to `spec`. */
+int swarm_standby_apply(const struct flags *f, json_t *spec, struct err *e);

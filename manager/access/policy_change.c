@@ -10,6 +10,7 @@
 #include "manager/access/policy_impl.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
+#include "manager/rules/slot_protection.h"
 #include "model/service/placeholder.h"
 #include "model/swarm/author.h"
 #include "model/swarm/deployment.h"
@@ -134,6 +135,16 @@ static bool label_is_new(const struct service *old, const struct service *svc, c
 	return value && !str_same(value, strmap_get(&old->spec.labels, name));
 }
 
+/* Returns whether the change lets a default of the swarm apply that a label has ruled out. */
+static bool default_is_new(const struct store *s, const struct service *old,
+			   const struct service *svc)
+{
+	struct protection was = service_protection(s, old), is = service_protection(s, svc);
+
+	return (service_wants_backups(svc) && !service_wants_backups(old)) ||
+	       (is.standby_ns && !was.standby_ns) || (is.automatic && !was.automatic);
+}
+
 /*
  * These labels act on tasks that exist already: they copy their volumes, or run a command in them
  * as exec does. Those tasks may be an admin's, even of an older template.
@@ -152,7 +163,7 @@ static int protection_change_check(const struct access_token *t, const struct st
 	    (runs || label_is_new(old, svc, BACKUP_LABEL) || label_is_new(old, svc, VERIFY_LABEL) ||
 	     label_is_new(old, svc, VERIFY_COMMAND_LABEL) ||
 	     label_is_new(old, svc, STANDBY_LABEL) ||
-	     label_is_new(old, svc, STANDBY_FAILOVER_LABEL)))
+	     label_is_new(old, svc, STANDBY_FAILOVER_LABEL) || default_is_new(s, old, svc)))
 		return change_refuse(
 			t, &svc->o,
 			"an admin deployed it, so no node has checked that the volumes "

@@ -11,6 +11,7 @@
 #include "manager/control/control_autolock.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/task_defaults.h"
+#include "model/value/backup_labels.h"
 #include "model/wire/publish_on.h"
 
 static int control_cluster_spec_check(const struct cluster *old, const struct cluster_spec *s,
@@ -148,6 +149,19 @@ static int publish_default_update(const struct control *c, struct cluster *clust
 	return control_feature_need(&raising, FEATURE_PUBLISH_ON, PUBLISH_DEFAULT_FEATURE, e);
 }
 
+static int standby_default_update(const struct control *c, struct cluster *cluster, struct err *e)
+{
+	const struct standby_defaults *d = cluster->spec.standby;
+	struct control raising = *c;
+
+	if (!d || (!d->interval && !d->automatic)) {
+		table_free(&standby_defaults_table, TAKE_PTR(cluster->spec.standby));
+		return 0;
+	}
+	raising.raised = cluster;
+	return control_feature_need(&raising, FEATURE_DATA_DEFAULTS, STANDBY_DEFAULT_FEATURE, e);
+}
+
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
@@ -171,6 +185,8 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 		rc = progress_deadline_check(c, cluster, e);
 	if (rc == 0)
 		rc = publish_default_update(c, cluster, e);
+	if (rc == 0)
+		rc = standby_default_update(c, cluster, e);
 	if (rc == 0)
 		rc = control_autolock_update(c, r, cluster, e);
 	if (rc < 0) {

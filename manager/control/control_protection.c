@@ -9,9 +9,11 @@
 #include "manager/access/access.h"
 #include "manager/rules/service_protection.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
 #include "model/value/protection.h"
@@ -22,20 +24,53 @@
 
 static const char *protection_label(const struct service_spec *spec)
 {
-	return strmap_get(&spec->labels, BACKUP_LABEL) ? BACKUP_LABEL : STANDBY_LABEL;
+	return labels_ask_for(&spec->labels, BACKUP_LABEL) ? BACKUP_LABEL : STANDBY_LABEL;
 }
 
-/* A Compose file need not name the sticky label that these imply, so it would go with them. */
-static int removal_check(const struct service *old, const struct service_spec *spec, struct err *e)
+/* Refuses labels that would have no effect, because the service cannot have such copies. */
+static int placement_check(const struct service_spec *spec, struct err *e)
 {
-	if (!old || !labels_protect_volumes(&old->spec.labels) || !service_has_bindings(old) ||
-	    strmap_get(&spec->labels, STICKY_LABEL) || !mounts_local_volume(&spec->task))
+	const struct strmap *labels = &spec->labels;
+	const char *name = labels_configure_backups(labels)        ? BACKUP_LABEL
+			   : labels_ask_for(labels, STANDBY_LABEL) ? STANDBY_LABEL
+								   : NULL;
+
+	if (name && !spec->mode.replicated && !spec->mode.replicated_job)
+		return err_set(e, -EINVAL,
+			       "label %s: only replicated services and jobs have backups and "
+			       "standby copies",
+			       name);
+	if (name && strmap_get(labels, STICKY_LABEL) && !label_is(labels, STICKY_LABEL, "true"))
+		return err_set(e, -EINVAL,
+			       "label %s: with " STICKY_LABEL "=%s, a task could start on an empty "
+			       "volume, which would then replace the good copies; remove one of "
+			       "these labels",
+			       name, strmap_get(labels, STICKY_LABEL));
+	return 0;
+}
+
+static int failover_check(const struct store *s, const struct service *old,
+			  const struct service_spec *spec, struct err *e)
+{
+	const struct cluster *cluster = store_cluster(s);
+
+	if (!label_is(&spec->labels, STANDBY_FAILOVER_LABEL, "auto") ||
+	    label_is(&spec->labels, STANDBY_LABEL, PROTECTION_OFF))
 		return 0;
-	return err_set(e, -EINVAL,
-		       "without the label %s, service %s would no longer be sticky, and a task "
-		       "could start on an empty volume: add the label " STICKY_LABEL
-		       "=true, or set it to false if that is intended",
-		       protection_label(&old->spec), spec->name);
+	/* A service keeps the label if the swarm's standby is turned off later. */
+	if (!strmap_get(&spec->labels, STANDBY_LABEL) &&
+	    !(cluster && cluster->spec.standby && cluster->spec.standby->interval) &&
+	    !(old && label_is(&old->spec.labels, STANDBY_FAILOVER_LABEL, "auto") &&
+	      !strmap_get(&old->spec.labels, STANDBY_LABEL)))
+		return err_set(e, -EINVAL,
+			       "the label " STANDBY_FAILOVER_LABEL " has no effect without the "
+			       "label " STANDBY_LABEL " or `shoal swarm update --standby`");
+	if (service_spec_allows_two_writers(spec))
+		return err_set(
+			e, -EINVAL,
+			"label " STANDBY_FAILOVER_LABEL ": auto needs one writer at a time; "
+			"use the order stop-first, and remove the label " STICKY_OVERLAP_LABEL);
+	return 0;
 }
 
 /* Slots that are added in other ways, such as by autoscaling, get a problem instead. */
@@ -79,25 +114,23 @@ static void uncopied_mounts_warn(struct control *c, const struct service_spec *s
 int control_protection_check(struct control *c, const struct service *old,
 			     const struct service_spec *spec, struct err *e)
 {
+	const struct service as = {.spec = *spec, .facts = old ? old->facts : NULL};
 	struct strmap volumes = {0};
 
+	if (!labels_mention_protection(&spec->labels))
+		return 0;
+	if (placement_check(spec, e) < 0 || failover_check(c->view, old, spec, e) < 0)
+		return -EINVAL;
 	if (!labels_protect_volumes(&spec->labels))
-		return removal_check(old, spec, e);
-	if (slot_volumes_read(&(struct service){.spec = *spec}, 1, &volumes, e) < 0)
+		return 0;
+	if (slot_volumes_read(&as, 1, &volumes, e) < 0)
 		return err_wrap(e, "service %s cannot have the label %s", spec->name,
 				protection_label(spec));
 	strmap_done(&volumes);
-	if (label_is(&spec->labels, STANDBY_FAILOVER_LABEL, "auto") &&
-	    (label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true") ||
-	     update_starts_first(spec->update) || update_starts_first(spec->rollback)))
-		return err_set(
-			e, -EINVAL,
-			"label " STANDBY_FAILOVER_LABEL ": auto needs one writer at a time; "
-			"use the order stop-first, and remove the label " STICKY_OVERLAP_LABEL);
 	if (slots_limit_check(c->view, old, spec, e) < 0)
 		return -EINVAL;
 	uncopied_mounts_warn(c, spec);
-	if (strmap_get(&spec->labels, BACKUP_LABEL) && !store_repository(c->view))
+	if (labels_ask_for(&spec->labels, BACKUP_LABEL) && !store_repository(c->view))
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("service %s is not backed up until an admin sets the swarm's "
 				  "repository with `shoal backup enable`",
@@ -142,19 +175,47 @@ bool control_protection_is_undone(const struct control *c, const struct service 
 	return specs_match(c->view, spec, s->previous_spec);
 }
 
-void control_protection_keep(const struct service_spec *from, struct service_spec *to,
+void control_protection_keep(const struct service *from, struct service_spec *to,
 			     struct strs *warnings)
 {
 	auto_buf names = BUF_INIT(SIZE_MAX);
 
 	for (const struct label *l = label_table; l->name; l++)
-		if (label_is_weaker(l, &from->labels, &to->labels))
+		if (label_is_weaker(l, &from->spec.labels, &to->labels))
 			(void)buf_addf(&names, "%s%s", names.len ? ", " : "", l->name);
 	if (service_protection_keep(from, to))
 		*LIST_ADD(warnings) = xasprintf(
 			"service %s keeps its protection (%s), because a rollback never weakens "
 			"backups or standby copies: change the labels with an update",
 			to->name, buf_text(&names));
+}
+
+/* ---- Deployments ---- */
+
+void control_protection_redeploy(struct control *c, const struct service *s,
+				 const struct control_request *r, struct service_spec *spec)
+{
+	auto_buf names = BUF_INIT(SIZE_MAX);
+	struct strmap labels = {0};
+
+	if ((!c->stack && (r->force || !strmap_get(&spec->labels, STACK_IMAGE_LABEL))) ||
+	    !spec->task.container || !labels_are_weaker(&s->spec.labels, &spec->labels) ||
+	    !service_spec_can_protect(s, spec) ||
+	    service_sticky_mode(&(struct service){.spec = *spec, .facts = s->facts}) !=
+		    STICKY_ALWAYS)
+		return;
+	LIST_EACH (entry, &spec->labels)
+		strmap_set(&labels, entry->key, entry->value);
+	labels_omitted_keep(&s->spec.labels, &spec->labels);
+	LIST_EACH (entry, &spec->labels)
+		if (!strmap_get(&labels, entry->key))
+			(void)buf_addf(&names, "%s%s", names.len ? ", " : "", entry->key);
+	strmap_done(&labels);
+	if (names.len)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s keeps labels that its file lacks (%s): add them to the file, "
+			"or remove them with `shoal service update --label-rm`",
+			spec->name, buf_text(&names));
 }
 
 /* ---- Weaker labels ---- */
@@ -166,7 +227,11 @@ static char *weakening_describe(const struct label *l, const struct strmap *from
 	const char *was = label_text(from, l->name), *is = label_text(to, l->name);
 
 	if (!is)
-		return xstrdup("is removed");
+		return xstrdup(str_same(l->name, BACKUP_LABEL)
+				       ? "is removed, so its default applies"
+				       : "is removed");
+	if (!was)
+		return xasprintf("is set to \"%.80s\"", is);
 	if (str_same(was, is))
 		return xstrdup("covers less time with the new schedule");
 	return xasprintf("changes from \"%.80s\" to \"%.80s\"%s", was, is,
@@ -250,7 +315,7 @@ void control_protection_changed(struct control *c, const struct service *old, st
 	const struct swarm_repository *repository = store_repository(c->view);
 	bool append_only = repository && repository_is_append_only(repository);
 
-	retention_delay_update(&s->retention_delay, before, &s->spec.labels,
+	retention_delay_update(&s->retention_delay, old, s,
 			       !rollback && !c->commit && !access_is_scoped(c->token));
 	/* An admin's change also puts into force what has waited. */
 	if (was && !append_only && !s->retention_delay &&
@@ -260,9 +325,10 @@ void control_protection_changed(struct control *c, const struct service *old, st
 			xasprintf("the shorter retention of service %s is no longer delayed: older "
 				  "snapshots are removed from now on",
 				  s->spec.name);
-	if (labels_protect_volumes(before))
+	if (old && labels_are_weaker(before, &s->spec.labels) &&
+	    (labels_protect_volumes(before) || store_slot_data_next(c->view, old->o.id, NULL)))
 		weakening_warn(before, s, append_only, &c->answer->warnings);
-	if (s->retention_delay && retention_is_shorter(before, &s->spec.labels) &&
+	if (old && s->retention_delay && retention_is_shorter(before, &s->spec.labels) &&
 	    control_feature_need(c, FEATURE_KEEP_DELAY, "", NULL) < 0)
 		strs_add(&c->answer->warnings,
 			 "a manager runs an older version of Shoal, and would apply the shorter "

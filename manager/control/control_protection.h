@@ -1,6 +1,7 @@
 /*
  * What backups and standby copies add to requests for services: checks, the protection that a
- * rollback keeps, warnings about weaker labels, and the delay of a shorter retention.
+ * rollback or a deployment keeps, warnings about weaker labels, and the delay of a shorter
+ * retention.
  */
 #pragma once
 
@@ -14,8 +15,14 @@ int control_protection_check(struct control *c, const struct service *old,
 bool control_protection_is_undone(const struct control *c, const struct service *s,
 				  const struct control_request *r);
 /* Calls service_protection_keep(), and adds a warning if that has changed `to`. */
-void control_protection_keep(const struct service_spec *from, struct service_spec *to,
+void control_protection_keep(const struct service *from, struct service_spec *to,
 			     struct strs *warnings);
+/*
+ * If the update `r` of `s` deploys a stack's file, gives `spec` the labels without which it would
+ * be weaker. `r->force` marks an edit of the stored spec, whose labels are as the user wants them.
+ */
+void control_protection_redeploy(struct control *c, const struct service *s,
+				 const struct control_request *r, struct service_spec *spec);
 /*
  * Updates the delay of the retention of `s`, and warns about labels that are weaker than those of
  * `old`, which is NULL for a new service.

@@ -173,7 +173,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 	if (control_netpolicy_check(c, &s->spec, s->previous_spec, e) < 0)
 		return -EINVAL;
 	control_history_keep_build(c->view, s, &s->previous_images, &s->previous_spec->task);
-	control_protection_keep(&s->spec, s->previous_spec, &c->answer->warnings);
+	control_protection_keep(s, s->previous_spec, &c->answer->warnings);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
 		return 0; /* a job is rerun, so there is no rolling update to report */
@@ -328,7 +328,9 @@ static int service_spec_update(struct control *c, struct service *s,
 	if (c->restored)
 		service_sticky_keep(s, &spec);
 	if (c->restored || control_protection_is_undone(c, s, r))
-		control_protection_keep(&s->spec, &spec, &c->answer->warnings);
+		control_protection_keep(s, &spec, &c->answer->warnings);
+	else
+		control_protection_redeploy(c, s, r, &spec);
 	rc = control_spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
 	control_isolation_update(c, &s->spec, &spec);

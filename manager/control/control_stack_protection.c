@@ -111,14 +111,14 @@ void stack_protection_inherit(struct stack_change *x, struct service_spec *spec)
 	while ((s = pruned_next(x, &w)))
 		if (services_share_volume(&s->spec, spec) &&
 		    str_same(successor_find(x, &s->spec), spec->name))
-			control_protection_keep(&s->spec, spec, &warnings);
+			control_protection_keep(s, spec, &warnings);
 	v = stack_service_before(x, spec->name) ? NULL : last_protector(x, spec);
 	for (size_t i = 0; v && i < v->content.services.n; i++) {
 		const struct service_spec *from = &v->content.services.v[i];
 
 		if (labels_protect_volumes(&from->labels) && !stack_service_before(x, from->name) &&
 		    str_same(successor_find(x, from), spec->name))
-			control_protection_keep(from, spec, &warnings);
+			control_protection_keep(&(struct service){.spec = *from}, spec, &warnings);
 	}
 	warnings_note(x, spec->name, &warnings);
 }

@@ -11,6 +11,7 @@
 #include "manager/controller/update.h"
 
 #include "base/clock.h"
+#include "manager/rules/slot_protection.h"
 #include "model/swarm/status_codes.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
@@ -40,7 +41,7 @@ static bool task_was_lost(const struct position_context *ctx, const struct slot 
 	/* A relocation exists beside a task that still serves. */
 	if (next && !next->relocation && next->o.created < task_ended_ns(t))
 		return true;
-	return n && label_is(&ctx->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto") &&
+	return n && service_protection(ctx->store, ctx->svc).automatic &&
 	       task_ended_ns(t) < n->o.updated + GAP_REPORT_NS;
 }
 

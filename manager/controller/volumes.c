@@ -13,6 +13,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/stack_expiry.h"
 #include "manager/rules/maintenance.h"
+#include "manager/store/store_index.h"
 #include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/verification.h"
@@ -25,8 +26,10 @@
 struct controller_volumes {
 	struct controller controller;
 	struct idset dirty;    /* IDs of slot data, which need not exist yet */
-	struct idset excess;   /* those that LIMIT_DATA_SLOTS has kept from being created */
+	struct idset excess;   /* those that service_slots_limit() has kept from being created */
 	bool all;              /* a node, a quota or the repository has changed */
+	bool services;         /* the swarm's defaults may have changed */
+	struct idset queued;   /* those whose backup waits for another one on its node */
 	struct idset held;     /* those whose operation waits for tasks to stop */
 	struct idset hosts;    /* nodes that have had a standby */
 	struct idset loaded;   /* those of them whose tasks have changed since `recheck_ns` */
@@ -62,18 +65,42 @@ bool slot_has_wanted_task(const struct slot_step *x)
  */
 static bool clock_has_returned(const struct slot_step *x, const struct slot_backup *b)
 {
-	const struct strmap *labels = &x->svc->spec.labels;
+	return b->since < x->step->gap.to &&
+	       slot_backup_next_ns(x->svc, x->d->slot, b->since) <= x->step->gap.to &&
+	       slot_backup_next_ns(x->svc, x->d->slot, x->step->now_ns) == b->expected;
+}
 
-	return b->since < x->step->gap.to && backup_next_ns(labels, b->since) <= x->step->gap.to &&
-	       backup_next_ns(labels, x->step->now_ns) == b->expected;
+/*
+ * Returns whether the slot's node is taking a backup whose time no label has chosen. Such backups
+ * take turns. They do not wait for the others, of which one may always be running.
+ */
+static bool node_is_backing_up(const struct slot_step *x)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, x->store, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct service *svc;
+
+		if (!d->backup || !d->backup->running || !str_same(d->node, x->d->node) ||
+		    str_same(d->o.id, x->d->o.id))
+			continue;
+		svc = store_service(x->store, d->service);
+		if (d->backup->renewal == RENEWAL_STARTED ||
+		    (svc && !strmap_get(&svc->spec.labels, BACKUP_LABEL)))
+			return true;
+	}
+	return false;
 }
 
 /* A run that is due waits for the repository, the node and any operation, and is then made once. */
 static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 {
-	bool scheduled = slot_step_reached(x, backup_next_ns(&x->svc->spec.labels, b->since));
+	bool scheduled = slot_step_reached(x, slot_backup_next_ns(x->svc, x->d->slot, b->since));
 	bool again = b->retries && slot_step_elapsed(x, b->ended, LIMIT_BACKUP_RETRY_S);
-	bool renews = backup_renewal_is_ready(x, b) && slot_has_wanted_task(x);
+	bool first = backup_first_is_ready(x, b), renews = first || backup_renewal_is_ready(x, b);
+	bool needed = slot_is_in_use(x->group.v[0]) ||
+		      (slot_backup_is_owed(x->svc, b) && own_volumes_exist(x));
 	auto_free char *id = NULL;
 
 	if ((!scheduled && !again && !renews) || !store_repository_is_writable(x->store) ||
@@ -81,15 +108,21 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	    !node_id_is_ready(x->store, x->d->node) || x->d->volumes.n == x->d->borrowed.n ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
 		return;
-	if (!slot_step_reached(x, maintenance_backup_resumes(x->store, x->svc, b, x->step->now_ns)))
+	if (!slot_step_reached(x,
+			       maintenance_backup_resumes(x->store, x->svc, x->d, x->step->now_ns)))
+		return;
+	x->queued = needed &&
+		    (!strmap_get(&x->svc->spec.labels, BACKUP_LABEL) || (first && !scheduled)) &&
+		    node_is_backing_up(x);
+	if (x->queued)
 		return;
 	if (scheduled) {
 		b->since = x->step->now_ns;
 		b->early = b->since < b->expected ? b->early + 1 : 0;
-		b->expected = backup_next_ns(&x->svc->spec.labels, b->since);
+		b->expected = slot_backup_next_ns(x->svc, x->d->slot, b->since);
 	}
 	b->retries = scheduled || renews ? LIMIT_BACKUP_RETRIES : b->retries - 1;
-	if (!slot_has_wanted_task(x)) { /* the service was scaled down, so nothing changes */
+	if (!needed) {
 		b->retries = 0;
 		return;
 	}
@@ -99,7 +132,7 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	b->by_token = b->early > 1;
 	/* Neither must changes of the mounts, nor the restores of a search for a good snapshot. */
 	b->renews = !scheduled && (b->gap == BACKUP_GAP_VOLUMES || b->gap == BACKUP_GAP_RESTORE);
-	if (renews)
+	if (renews && !(first && scheduled))
 		b->renewal = RENEWAL_STARTED;
 }
 
@@ -117,7 +150,7 @@ static void covered_distrust(struct slot_backup *b)
 /* `was` is the slot's node before this step. */
 static void backup_step(struct slot_step *x, const char *was)
 {
-	bool scheduled = x->svc && strmap_get(&x->svc->spec.labels, BACKUP_LABEL);
+	bool scheduled = slot_group_saver(x->store, &x->group) == x->group.v;
 	struct slot_backup *b = x->d->backup;
 	int64_t now = x->step->now_ns;
 
@@ -266,18 +299,19 @@ static void slot_examine(struct slot_step *x)
 	cleanups_step(x);
 }
 
-/* Returns a new object if the service's labels call for one, and otherwise NULL. */
+/* Returns a new object if the slot has backups or a standby, and otherwise NULL. */
 static struct slot_data *slot_adopt(struct controller_volumes *c, const struct slot_step *x,
 				    const char *id)
 {
 	uint64_t slot = strtoull(strchr(id, '.') + 1, NULL, 10);
 	const struct cluster *cluster = store_cluster(x->store);
 
-	if (!x->svc || !labels_protect_volumes(&x->svc->spec.labels) ||
-	    service_sticky_mode(x->svc) != STICKY_ALWAYS || !sticky_node(x->svc->sticky, slot) ||
-	    !cluster || cluster->feature_level < FEATURE_SLOT_DATA)
+	if (!x->svc || !sticky_node(x->svc->sticky, slot) || !cluster ||
+	    cluster->feature_level < FEATURE_SLOT_DATA ||
+	    (!service_protection(x->store, x->svc).standby_ns &&
+	     !slot_has_schedule(x->store, x->svc, slot)))
 		return NULL;
-	if (store_count(x->store, KIND_SLOT_DATA) < LIMIT_DATA_SLOTS)
+	if (store_count(x->store, KIND_SLOT_DATA) < service_slots_limit(x->svc))
 		return slot_data_new(x->store, x->svc, slot, x->step->now_ns);
 	(void)idset_add(&c->excess, id);
 	return NULL;
@@ -297,12 +331,15 @@ static void volumes_slot_step(struct controller_volumes *c, struct controller_st
 
 	wakes_clear(&c->wakes, id);
 	(void)idset_remove(&c->excess, id);
+	(void)idset_remove(&c->queued, id);
 	if (x.svc && x.svc->pending_delete)
 		x.svc = NULL;
 	x.d = old ? object_clone(old) : slot_adopt(c, &x, id);
 	if (!x.d)
 		return;
 	slot_examine(&x);
+	if (x.queued)
+		(void)idset_add(&c->queued, id);
 	if (x.wake_ns != INT64_MAX)
 		wakes_set(&c->wakes, id, x.wake_ns);
 	needed = x.d->operation || x.d->standby || x.d->backup || x.d->verification ||
@@ -336,6 +373,32 @@ static int64_t standbys_recheck(struct controller_volumes *c, const struct contr
 	return CONTROLLER_IDLE;
 }
 
+/* Marks the service's bound slots, which may need an object. */
+static void bindings_touch(struct controller_volumes *c, const struct store *s,
+			   const struct service *svc)
+{
+	struct protection p;
+
+	if (!svc || !svc->sticky)
+		return;
+	p = service_protection(s, svc);
+	for (size_t i = 0; (p.backups || p.standby_ns) && i < svc->sticky->slots.n; i++) {
+		auto_free char *id = slot_data_id(svc->o.id, svc->sticky->slots.v[i].slot);
+
+		(void)idset_add(&c->dirty, id);
+	}
+}
+
+static void all_bindings_touch(struct controller_volumes *c, const struct store *s)
+{
+	const struct service *svc;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_STICKY));
+	while ((svc = store_search_next(&w)))
+		bindings_touch(c, s, svc);
+}
+
 static int64_t volumes_step(struct controller *controller, struct controller_step *step)
 {
 	struct controller_volumes *c =
@@ -347,10 +410,12 @@ static int64_t volumes_step(struct controller *controller, struct controller_ste
 
 	if (!c->first_step_ns)
 		c->first_step_ns = step->now_ns;
-	if (c->all)
+	if (c->services)
+		all_bindings_touch(c, step->store);
+	if (c->all || c->services)
 		for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (o = store_walk_next(&w));)
 			(void)idset_add(&c->dirty, o->id);
-	c->all = false;
+	c->all = c->services = false;
 	controller_wake(&c->wakes, &c->dirty, step->now_ns);
 	IDSET_EACH (entry, &c->dirty) {
 		if (++visits > STEP_SLOTS || !changes_fit(step->out))
@@ -413,13 +478,7 @@ static void volumes_service_event(struct controller *controller, const struct st
 	service_slots_touch(volumes_of(controller), s, service);
 	if (old) /* a new service has no bindings in use, and a new leader examines all slots */
 		stack_slots_touch(volumes_of(controller), s, cur && cur->sticky ? cur : old);
-	if (!cur || !cur->sticky || !labels_protect_volumes(&cur->spec.labels))
-		return;
-	LIST_EACH (slot, &cur->sticky->slots) {
-		auto_free char *id = slot_data_id(service, slot->slot);
-
-		(void)idset_add(&volumes_of(controller)->dirty, id);
-	}
+	bindings_touch(volumes_of(controller), s, cur);
 }
 
 /* Marks the objects of the task's group, whose last copy and volumes depend on its state. */
@@ -472,6 +531,11 @@ static void volumes_data_event(struct controller *controller, const struct store
 	/* Another verification may be waiting for the end of this one. */
 	c->all |= old && old->verification && old->verification->node &&
 		  !(cur && cur->verification && cur->verification->node);
+	if (old && old->backup && old->backup->running &&
+	    !(cur && cur->backup && cur->backup->running &&
+	      str_same(old->backup->run, cur->backup->run)))
+		IDSET_EACH (entry, &c->queued)
+			(void)idset_add(&c->dirty, entry->id);
 	members_touch(c, d);
 	if (cur)
 		(void)idset_add(&c->dirty, cur->o.id);
@@ -486,6 +550,19 @@ static void volumes_node_event(struct controller *controller, const struct store
 	if (!cur)
 		(void)idset_remove(&volumes_of(controller)->hosts, old->o.id);
 	volumes_of(controller)->all = true;
+	/* The defaults wait until no manager is too old for them. */
+	volumes_of(controller)->services |=
+		old && old->manager && old->description.feature_level < FEATURE_DATA_DEFAULTS &&
+		(!cur || !cur->manager || cur->description.feature_level >= FEATURE_DATA_DEFAULTS);
+}
+
+static void volumes_cluster_event(struct controller *controller, const struct store *s,
+				  const struct cluster *old, const struct cluster *cur)
+{
+	volumes_of(controller)->services |=
+		old && cur &&
+		(old->feature_level != cur->feature_level ||
+		 !table_equal(&cluster_spec_table, &old->spec, &cur->spec));
 }
 
 static void volumes_report_event(struct controller *controller, const struct store *s,
@@ -504,6 +581,7 @@ static void volumes_repository_event(struct controller *controller, const struct
 				     const struct swarm_repository *old,
 				     const struct swarm_repository *cur)
 {
+	volumes_of(controller)->services |= !old;
 	volumes_of(controller)->all |= !old || !cur || old->prune.ended != cur->prune.ended ||
 				       !str_same(old->repository.id, cur->repository.id) ||
 				       old->repository.rehearsal;
@@ -513,6 +591,7 @@ static void volumes_end(struct controller *controller)
 {
 	idset_done(&volumes_of(controller)->dirty);
 	idset_done(&volumes_of(controller)->excess);
+	idset_done(&volumes_of(controller)->queued);
 	idset_done(&volumes_of(controller)->held);
 	idset_done(&volumes_of(controller)->hosts);
 	idset_done(&volumes_of(controller)->loaded);
@@ -524,6 +603,7 @@ static const struct controller_class volumes_class = {
 	.size = sizeof(struct controller_volumes),
 	.done = volumes_end,
 	.derives = {KIND_SERVICE, KIND_SLOT_DATA},
+	.cluster = volumes_cluster_event,
 	.node = volumes_node_event,
 	.service = volumes_service_event,
 	.task = volumes_task_event,

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
+#include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_spec.h"
@@ -85,7 +86,7 @@ bool restore_rejects_backup(const struct slot_operation *op, const struct slot_b
 
 void backup_reject(struct slot_step *x)
 {
-	if (x->d->backup && x->svc && strmap_get(&x->svc->spec.labels, BACKUP_LABEL) &&
+	if (x->d->backup && slot_has_schedule(x->store, x->svc, x->d->slot) &&
 	    store_cluster(x->store)->feature_level >= FEATURE_BACKUP_CHECKS)
 		gap_open(x, x->d->backup, BACKUP_GAP_RESTORE);
 }
@@ -129,14 +130,12 @@ static bool slot_task_is_running(const struct slot_step *x)
 	return false;
 }
 
-bool backup_renewal_is_ready(const struct slot_step *x, const struct slot_backup *b)
+bool own_volumes_exist(const struct slot_step *x)
 {
 	CLEANUP(strmap_done) struct strmap own = {0};
-	bool ready = true;
+	bool ready = x->d->node != NULL;
 
-	if (b->renewal != RENEWAL_DUE || !x->d->node ||
-	    (b->gap == BACKUP_GAP_VOLUMES && !service_update_is_over(x->svc)) ||
-	    (b->gap == BACKUP_GAP_RESTORE && !slot_task_is_running(x)))
+	if (!ready)
 		return false;
 	slot_own_volumes(x->d, &own);
 	LIST_EACH (volume, &own) {
@@ -148,4 +147,29 @@ bool backup_renewal_is_ready(const struct slot_step *x, const struct slot_backup
 		free(name.p);
 	}
 	return ready;
+}
+
+/* Returns whether the slot's task is on its way to running. */
+static bool slot_task_is_awaited(const struct slot_step *x)
+{
+	return !service_is_job(&x->svc->spec) && slot_is_wanted(x->group.v[0]) &&
+	       !slot_task_is_running(x);
+}
+
+/* A schedule in the label may name a time that is soon enough, so it gets the first chance. */
+bool backup_first_is_ready(struct slot_step *x, const struct slot_backup *b)
+{
+	if (b->run || b->succeeded || b->gap)
+		return false;
+	if ((strmap_get(&x->svc->spec.labels, BACKUP_LABEL) || slot_task_is_awaited(x)) &&
+	    !slot_step_elapsed(x, b->since, LIMIT_BACKUP_FIRST_S))
+		return false;
+	return own_volumes_exist(x);
+}
+
+bool backup_renewal_is_ready(const struct slot_step *x, const struct slot_backup *b)
+{
+	return b->renewal == RENEWAL_DUE &&
+	       (b->gap != BACKUP_GAP_VOLUMES || service_update_is_over(x->svc)) &&
+	       (b->gap != BACKUP_GAP_RESTORE || !slot_task_is_awaited(x)) && own_volumes_exist(x);
 }

@@ -13,7 +13,6 @@
 #include "manager/controller/slot_fit.h"
 #include "manager/controller/volumes_impl.h"
 #include "model/value/backup_labels.h"
-#include "model/value/labels.h"
 
 /* ---- The last copy ---- */
 
@@ -46,7 +45,8 @@ static struct writers slot_writers(const struct slot_step *x)
 	for (size_t i = 0; i < x->group.n; i++)
 		for (store_walk_service_tasks(&w, x->store, x->group.v[i].svc->o.id);
 		     (t = store_walk_next(&w));)
-			if (t->slot == x->group.v[i].slot && str_same(t->node, x->d->node))
+			if (task_data_slot(t) == x->group.v[i].slot &&
+			    str_same(t->node, x->d->node))
 				writers_add(&ret, t);
 	return ret;
 }
@@ -131,7 +131,7 @@ void last_copy_step(struct slot_step *x)
 
 bool failover_is_automatic(const struct slot_step *x)
 {
-	return label_is(&x->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto");
+	return service_protection(x->store, x->svc).automatic;
 }
 
 bool quorum_needs_node(const struct store *s, const char *node)
@@ -237,7 +237,8 @@ static int failover_check(const struct slot_step *x, const struct slot_standby *
 	struct slot_set needed = {0};
 
 	if (s->lease.shutdown != LEASE_RETURNED &&
-	    s->lease.lapsed - s->taken > standby_max_age_ns(&x->svc->spec.labels))
+	    s->lease.lapsed - s->taken >
+		    standby_max_age_ns(service_protection(x->store, x->svc).standby_ns))
 		return err_set(e, -ESTALE, "the standby copy is too old");
 	if (s->obstacle)
 		return err_set(e, -EINVAL, "%s", s->obstacle);
@@ -249,8 +250,8 @@ static int failover_check(const struct slot_step *x, const struct slot_standby *
 	if (slot_target_check(x->store, x->svc, x->d, n, e) < 0)
 		return e->code;
 	LIST_EACH (r, &x->group)
-		if (s->lease.shutdown == LEASE_RETURNED ||
-		    strmap_get(&r->svc->spec.labels, STANDBY_LABEL))
+		if (s->lease.shutdown == LEASE_RETURNED || r == x->group.v ||
+		    slot_is_essential(x->store, *r))
 			needed.v[needed.n++] = *r;
 	return slots_fit(x->store, &needed, n, e);
 }

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/swarm/service.h"
 
@@ -18,6 +19,7 @@ struct slot_step {
 	const struct service *svc; /* NULL if it was removed */
 	struct slot_data *d;       /* a copy to edit, which is stored if it then differs */
 	struct slot_set group;     /* empty if the service was removed */
+	bool queued;               /* its backup waits for another one on its node */
 	int64_t first_step_ns;     /* when this leader's controller began to work */
 	int64_t wake_ns;           /* when to examine the slot again even without events */
 };
@@ -65,6 +67,10 @@ bool restore_rejects_backup(const struct slot_operation *op, const struct slot_b
 void backup_reject(struct slot_step *x);
 /* Opens or closes the gap in the slot's backups. Its group has no operation in progress. */
 void backup_coverage_step(struct slot_step *x, struct slot_backup *b);
+/* Returns false while the slot's node reports that it lacks a volume of the slot's backups. */
+bool own_volumes_exist(const struct slot_step *x);
+/* Returns whether the slot's first backup is due without waiting for its schedule. */
+bool backup_first_is_ready(struct slot_step *x, const struct slot_backup *b);
 /* Returns whether a renewal is due, and the slot's node has the volumes for it. */
 bool backup_renewal_is_ready(const struct slot_step *x, const struct slot_backup *b);
 

@@ -13,7 +13,6 @@
 #include "manager/quota/quota.h"
 #include "manager/rules/stack_state.h"
 #include "model/value/backup_labels.h"
-#include "model/value/labels.h"
 
 /* While a copy waits for the slot that takes it over. */
 #define SUCCESSOR_POLL_NS (5 * NS_PER_SEC)
@@ -176,7 +175,7 @@ static bool standby_is_awaited(const struct slot_step *x, const struct slot_ref 
 	while ((other = stack_members_next(&w, d->stack))) {
 		const char *node = sticky_node(other->sticky, d->slot);
 
-		if (strmap_get(&other->spec.labels, STANDBY_LABEL) &&
+		if (service_protection(x->store, other).standby_ns &&
 		    (!node || str_same(node, d->node)) &&
 		    slot_volumes_are_mounted(d, other, &other->spec.task, d->slot) &&
 		    !has_complete_copy(store_slot_data(x->store, other->o.id, d->slot)))

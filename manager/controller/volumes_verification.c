@@ -132,7 +132,7 @@ static bool verification_is_kept(struct slot_step *x, const struct slot_verifica
 	if (!x->svc || !r || !str_same(v->repository, r->repository.id))
 		return false;
 	return v->running || strmap_get(&x->svc->spec.labels, VERIFY_LABEL) ||
-	       (v->run && (strmap_get(&x->svc->spec.labels, BACKUP_LABEL) ||
+	       (v->run && (service_protection(x->store, x->svc).backups ||
 			   !slot_step_elapsed(x, v->ended, LIMIT_OPERATION_KEPT_S)));
 }
 

@@ -5,12 +5,14 @@
 
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/value/labels.h"
 
 #define AUTOMATIC STANDBY_FAILOVER_LABEL "=auto"
-#define CURE_STANDBY "Add the labels " STANDBY_LABEL "=1m and " AUTOMATIC
+#define CURE_STANDBY "Run `shoal swarm update --standby 1m --standby-failover auto`"
 
 /* Returns the object that has the standby of the slot's group, or NULL. */
 static const struct slot_data *standby_find(const struct store *s, const struct service *svc,
@@ -73,16 +75,18 @@ static void copy_record(struct impact_service *row, int64_t taken)
 	row->copied_at = row->copied_at ? MIN_OF(row->copied_at, taken) : taken;
 }
 
-static const char *copy_cure(const struct service *svc, bool has_standby, bool is_named)
+static const char *copy_cure(const struct store *s, const struct service *svc, bool has_standby)
 {
 	if (has_standby)
 		return "Repair its standby copy; `shoal service data` shows the obstacle";
-	if (svc->sticky && is_named)
-		return "Keep a copy with the label " STANDBY_LABEL " or " BACKUP_LABEL;
-	if (svc->sticky)
-		return "Use a named volume with the label " STANDBY_LABEL;
-	return "Keep the data in a named volume with the label " STANDBY_LABEL
-	       ", or mark it as disposable with " STICKY_LABEL "=false";
+	if (service_sticky_mode(svc) != STICKY_ALWAYS)
+		return strmap_get(&svc->spec.labels, STICKY_LABEL)
+			       ? "Remove the label " STICKY_LABEL ", so that the data is backed up"
+			       : "Keep the data in a replicated service, so that it is backed up";
+	if (!service_wants_backups(svc))
+		return "Remove the label " BACKUP_LABEL "=off";
+	return store_repository(s) ? "Run `shoal backup run`; `shoal status` shows any obstacle"
+				   : "Back up all data with `shoal backup enable`";
 }
 
 static void mount_examine(const struct scenario *x, const struct service *svc, uint64_t slot,
@@ -99,29 +103,30 @@ static void mount_examine(const struct scenario *x, const struct service *svc, u
 		finding_add(&row->findings, "writes-since-standby",
 			    xasprintf("The writes to volume %s since its copy to %s are lost",
 				      volume, node_id_name(s, d->standby->node)),
-			    "To lose fewer, shorten the interval in the label " STANDBY_LABEL);
+			    "To lose fewer, set a shorter interval with the label " STANDBY_LABEL);
 	} else if (backup) {
 		copy_record(row, backup);
 		finding_add(
 			&row->findings, "writes-since-backup",
 			xasprintf("The writes to volume %s since its last backup are lost", volume),
-			"To lose fewer, keep a standby copy with the label " STANDBY_LABEL);
+			"To lose fewer, keep standby copies with `shoal swarm update --standby "
+			"1m`");
 	} else {
 		row->lost_writes = IMPACT_WRITES_ALL;
 		finding_add(&row->findings, "no-copy",
 			    xasprintf("Only %s has the data in %s", x->name,
 				      str_is_set(m->source) ? m->source : m->target),
-			    copy_cure(svc, d != NULL, volume != NULL));
+			    copy_cure(s, svc, d != NULL));
 	}
 }
 
 void slot_writes_examine(const struct scenario *x, const struct service *svc, uint64_t slot,
 			 struct impact_service *row)
 {
-	if (service_data_is_disposable(&svc->spec))
+	if (service_data_is_disposable(&svc->spec) && service_sticky_mode(svc) != STICKY_ALWAYS)
 		return;
-	LIST_EACH (m, &svc->spec.task.container->mounts)
-		if (mount_stores_data(m) || mount_is_anonymous(m))
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (service_mount_stores_data(svc, m))
 			mount_examine(x, svc, slot, m, row);
 	if (row->lost_writes != IMPACT_WRITES_RECENT)
 		row->copied_at = 0;
@@ -138,6 +143,18 @@ static const char *failover_obstacle(const struct slot_standby *s)
 						   : "its writer lease is not held yet";
 }
 
+static const char *pinned_cure(const struct store *s, const struct service *svc)
+{
+	if (service_has_host_data(svc))
+		return "Keep its data in volumes, because host directories get no standby copy";
+	if (strmap_get(&svc->spec.labels, STANDBY_LABEL))
+		return "Change the label " STANDBY_LABEL
+		       " to an interval such as 1m, and add " AUTOMATIC;
+	return service_protection(s, svc).obstacle
+		       ? "Remove the obstacle to its standby copy, which `shoal status` shows"
+		       : CURE_STANDBY;
+}
+
 void slot_wait_explain(const struct scenario *x, const struct service *svc, uint64_t slot,
 		       struct impact_service *row)
 {
@@ -149,8 +166,8 @@ void slot_wait_explain(const struct scenario *x, const struct service *svc, uint
 		finding_add(&row->findings, "volume-pinned",
 			    xasprintf("Slot %" PRIu64 " waits for %s, which has its volumes", slot,
 				      x->name),
-			    CURE_STANDBY);
-	else if (!label_is(&lead->spec.labels, STANDBY_FAILOVER_LABEL, "auto"))
+			    pinned_cure(s, svc));
+	else if (!service_protection(s, lead).automatic)
 		finding_add(&row->findings, "failover-manual",
 			    xasprintf("Slot %" PRIu64 " waits for `shoal service failover`", slot),
 			    "Add the label " AUTOMATIC);

@@ -293,7 +293,7 @@ const char *outage_cure(const struct scenario *x, const struct subject *subject)
 	if (e->row.outcome == IMPACT_DOWN || e->cause)
 		return "Apply the cures for that service";
 	/* A second task of a database would be a second database. */
-	if (subject->svc->sticky || mounts_storing_data(&subject->svc->spec.task))
+	if (service_may_store_data(subject->svc))
 		return "That service returns by itself; only replication within the application "
 		       "avoids the "
 		       "gap";

@@ -82,6 +82,8 @@ void finding_add(struct impact_findings *list, const char *code, char *message, 
 
 /* Returns whether the task works now. */
 bool impact_task_serves(const struct store *s, const struct task *t);
+/* Returns whether a second task of the service may be a second store, with other data. */
+bool service_may_store_data(const struct service *svc);
 /* Fills in what the loss does to the service's own tasks and data. */
 void service_effect_find(const struct scenario *x, const struct subject *subject, struct effect *e);
 

@@ -15,6 +15,7 @@
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 
@@ -33,6 +34,11 @@ struct examination {
 	const struct task *woken;           /* one that was pending already, and gets a node now */
 	bool survivors, returning;          /* some tasks keep working, and some work again */
 };
+
+bool service_may_store_data(const struct service *svc)
+{
+	return svc->sticky || service_data_mount(svc) || (svc->facts && svc->facts->unnamed);
+}
 
 bool impact_task_serves(const struct store *s, const struct task *t)
 {
@@ -217,8 +223,12 @@ static bool successor_starts(const struct examination *m, const struct task *t,
 		finding_add(&m->row->findings, "bind-unknown",
 			    xasprintf("A new task goes to %s, which is not known to have %s",
 				      node_id_name(m->after, t->node), bind),
-			    "Replace the bind mount with a config or with files that the stack "
-			    "ships, or run more tasks with `shoal service scale`");
+			    service_may_store_data(m->svc)
+				    ? "Provide that path on the other nodes, or replace the bind "
+				      "mount with a volume or a config"
+				    : "Replace the bind mount with a config or with files that the "
+				      "stack "
+				      "ships, or run more tasks with `shoal service scale`");
 		return false;
 	}
 	return images_are_available(m->x, t, tpl, &m->row->findings);

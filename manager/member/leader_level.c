@@ -10,6 +10,7 @@
 #include "model/oidc/provider.h"
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
+#include "model/value/backup_labels.h"
 #include "model/wire/publish_on.h"
 #include "model/wire/stack_request.h"
 
@@ -21,6 +22,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, deadline && *deadline, FEATURE_DEPLOYMENTS, "the progress deadline");
 	feature_use_add(u, publish_default(r->cluster), FEATURE_PUBLISH_ON,
 			PUBLISH_DEFAULT_FEATURE);
+	feature_use_add(u, r->cluster && r->cluster->standby, FEATURE_DATA_DEFAULTS,
+			STANDBY_DEFAULT_FEATURE);
 	feature_use_add(u, r->ca || r->rotate_unlock_key, FEATURE_KEY_ROTATION,
 			"changing the swarm's CA or unlock key");
 	feature_use_add(u, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/problems/verification_problems.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/maintenance.h"
@@ -27,6 +28,7 @@ struct slot_survey {
 	const struct service *svc; /* NULL if it was removed */
 	const struct problem_sink *sink;
 	const struct slot_view *v;
+	struct protection protection;
 };
 
 /* The title follows the slot's name. This frees `message`. */
@@ -50,7 +52,8 @@ static const char *slot_obstacle(const struct slot_survey *x)
 {
 	const struct slot_data *d = &x->v->d;
 
-	if (!d->o.version.index && store_count(x->store, KIND_SLOT_DATA) >= LIMIT_DATA_SLOTS)
+	if (!d->o.version.index &&
+	    store_count(x->store, KIND_SLOT_DATA) >= service_slots_limit(x->svc))
 		return "the swarm has reached its limit of slots with backups or standby copies";
 	if (!node_id_is_ready(x->store, d->node))
 		return "its node is not ready";
@@ -62,17 +65,17 @@ static const char *slot_obstacle(const struct slot_survey *x)
 /* ---- Backups ---- */
 
 /* A scheduled backup may take one interval of its schedule to succeed, within limits. */
-static bool backup_is_overdue(const struct strmap *labels, const struct slot_view *v)
+static bool backup_is_overdue(const struct service *svc, const struct slot_view *v)
 {
 	const struct slot_backup *b = v->d.backup;
 	/* A restored snapshot may be older than the slot, which has missed nothing before then. */
 	int64_t created = v->d.o.created <= v->now ? v->d.o.created : 0;
 	int64_t last = b->succeeded || b->run ? MAX_OF(b->succeeded, created) : b->since;
-	int64_t due = backup_next_ns(labels, MAX_OF(last, b->gap_since)), grace;
+	int64_t due = slot_backup_next_ns(svc, v->d.slot, MAX_OF(last, b->gap_since)), grace;
 
 	if (due >= v->now)
 		return false;
-	grace = MIN_OF(backup_next_ns(labels, due) - due,
+	grace = MIN_OF(slot_backup_next_ns(svc, v->d.slot, due) - due,
 		       (int64_t)LIMIT_BACKUP_GRACE_MAX_S * NS_PER_SEC);
 	return v->now - due > MAX_OF(grace, (int64_t)LIMIT_BACKUP_GRACE_MIN_S * NS_PER_SEC);
 }
@@ -83,11 +86,23 @@ static const char *const gap_causes[] = {
 	[BACKUP_GAP_RESTORE] = "A restore has replaced its data",
 };
 
+/* Returns whether the first backup is due or running. A slot that is being restored has one. */
+static bool backup_first_is_awaited(const struct slot_survey *x, const struct slot_backup *b)
+{
+	return !b->succeeded && !slot_operation_of(&x->v->d) &&
+	       (!strmap_get(&x->svc->spec.labels, BACKUP_LABEL) ||
+		x->v->now - b->since > LIMIT_BACKUP_FIRST_S * NS_PER_SEC);
+}
+
 static void backup_check(const struct slot_survey *x)
 {
-	const struct strmap *labels = &x->svc->spec.labels;
-	bool scheduled = strmap_get(labels, BACKUP_LABEL) != NULL;
-	const struct slot_backup *b = x->v->d.backup;
+	const struct slot_data *own = store_slot_data(x->store, x->svc->o.id, x->v->d.slot);
+	bool scheduled = x->v->wanted && slot_has_schedule(x->store, x->svc, x->v->d.slot);
+	/* The slot that saves the data for this one reports its own problems. */
+	const struct slot_backup *b =
+		own && own->backup && str_same(own->backup->run, x->v->d.backup->run)
+			? x->v->d.backup
+			: NULL;
 	const char *obstacle = store_repository(x->store) ? slot_obstacle(x)
 							  : "the swarm has no backup repository";
 	const char *why = obstacle     ? obstacle
@@ -103,7 +118,7 @@ static void backup_check(const struct slot_survey *x)
 			    xasprintf("Snapshot %.8s is no longer in the repository, and Shoal has "
 				      "not removed it.",
 				      b->snapshot));
-	else if (scheduled && b && backup_is_overdue(labels, x->v))
+	else if (scheduled && b && backup_is_overdue(x->svc, x->v))
 		slot_report(x, PROBLEM_BACKUP_OVERDUE, true, "has no recent backup",
 			    b->succeeded ? xasprintf("Its latest backup is %s old: %s.",
 						     age_text(x->v->now - b->succeeded).text, why)
@@ -111,7 +126,8 @@ static void backup_check(const struct slot_survey *x)
 	else if (b && b->error && !(b->running && b->renewal == RENEWAL_STARTED))
 		slot_report(x, PROBLEM_BACKUP_FAILED, false, "was not backed up",
 			    xasprintf("Its latest backup has failed: %s.", b->error));
-	else if (scheduled && obstacle && (!b || !store_repository(x->store)))
+	else if (scheduled && obstacle &&
+		 (!b || !store_repository(x->store) || (x->v->d.error && !b->run)))
 		slot_report(x, PROBLEM_BACKUP_FAILED, false, "cannot be backed up",
 			    xasprintf("No backup can start: %s.", obstacle));
 	else if (scheduled && b && b->gap)
@@ -121,6 +137,10 @@ static void backup_check(const struct slot_survey *x)
 				  "it can%s%s.",
 				  gap_causes[MIN_OF(b->gap, BACKUP_GAP_RESTORE)],
 				  obstacle ? ", but " : "", str_or_empty(obstacle)));
+	else if (scheduled && b && backup_first_is_awaited(x, b))
+		slot_report(x, PROBLEM_BACKUP_MISSING, false, "has no backup yet",
+			    xasprintf("Shoal takes the first one as soon as it can%s%s.",
+				      obstacle ? ", but " : "", str_or_empty(obstacle)));
 	if (b && store_repository(x->store) && backup_is_emptied(b))
 		slot_report(x, PROBLEM_BACKUP_EMPTY, false, "has an empty backup",
 			    xasprintf("Its volumes have no data in snapshot %.8s, which a recovery "
@@ -179,7 +199,7 @@ static void standby_check(const struct slot_survey *x)
 				  why ? why
 				      : "its node or a manager runs a version of Shoal without "
 					"last copies"));
-	else if (v->standby_age > standby_max_age_ns(&x->svc->spec.labels))
+	else if (v->standby_age > standby_max_age_ns(x->protection.standby_ns))
 		slot_report(x, PROBLEM_STANDBY_OUTDATED, false, "has an outdated standby copy",
 			    xasprintf("The copy on node %s is %s old: %s.", node,
 				      age_text(v->standby_age).text,
@@ -187,8 +207,26 @@ static void standby_check(const struct slot_survey *x)
 	if (s->obstacle)
 		slot_report(x, PROBLEM_STANDBY_BLOCKED, false, "could not start on its standby",
 			    xasprintf("Node %s cannot run the task: %s.", node, s->obstacle));
-	if (label_is(&x->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto"))
+	if (x->protection.automatic)
 		lease_check(x, &s->lease);
+}
+
+/* Reports why the swarm's standby, or its automatic failover, does not apply to the slot. */
+static void standby_default_check(const struct slot_survey *x)
+{
+	const char *why = x->protection.obstacle;
+
+	if (!x->protection.standby_ns)
+		slot_report(x, PROBLEM_STANDBY_MISSING, false, "has no standby copy",
+			    xasprintf("The swarm's standby does not apply: %s. To accept that, add "
+				      "the label " STANDBY_LABEL "=off.",
+				      why));
+	else
+		slot_report(
+			x, PROBLEM_FAILOVER_UNAVAILABLE, false, "would not fail over",
+			xasprintf("The swarm's automatic failover does not apply: %s. To accept "
+				  "that, add the label " STANDBY_FAILOVER_LABEL "=manual.",
+				  why));
 }
 
 static void failover_check(const struct slot_survey *x, const struct slot_operation *op)
@@ -229,14 +267,17 @@ static void slot_check(void *arg, const struct slot_view *v)
 	struct slot_survey *x = arg;
 
 	x->v = v;
-	if (v->wanted) {
+	if (v->wanted || (x->svc && v->next_backup))
 		backup_check(x);
+	if (v->wanted) {
 		verification_problems(x->store, x->svc, v, x->sink);
 		failover_check(x, v->d.operation);
 		installation_check(x, v->d.operation);
 	}
-	if (v->wanted && strmap_get(&x->svc->spec.labels, STANDBY_LABEL) && !slot_data_holds(&v->d))
+	if (v->wanted && x->protection.standby_ns && !slot_data_holds(&v->d))
 		standby_check(x);
+	if (v->wanted && x->protection.obstacle)
+		standby_default_check(x);
 	LIST_EACH (left, &v->d.cleanups)
 		if (left->error) {
 			slot_report(x, PROBLEM_CLEANUP_FAILING, false,
@@ -260,7 +301,9 @@ static void retention_check(const struct service *svc, const struct problem_sink
 		cause = xasprintf("A token or a commit has shortened its retention, which was "
 				  "\"%.80s\" with the schedule \"%.80s\"",
 				  label_text(&d->before, BACKUP_KEEP_LABEL),
-				  label_text(&d->before, BACKUP_LABEL));
+				  strmap_get(&d->before, BACKUP_LABEL)
+					  ? strmap_get(&d->before, BACKUP_LABEL)
+					  : "@daily");
 	else
 		cause = xstrdup("A token, a commit or a rollback has turned on its backups, and it "
 				"has earlier snapshots");
@@ -276,10 +319,12 @@ void slot_problems(const struct store *s, const struct service *svc, int64_t now
 	struct slot_survey x = {.store = s, .svc = svc, .sink = sink};
 
 	if (svc->retention_delay && svc->retention_delay->hours && store_repository(s) &&
-	    !repository_is_append_only(store_repository(s)) &&
-	    strmap_get(&svc->spec.labels, BACKUP_LABEL))
+	    !repository_is_append_only(store_repository(s)) && service_wants_backups(svc))
 		retention_check(svc, sink);
-	if (labels_protect_volumes(&svc->spec.labels) || store_slot_data_next(s, svc->o.id, NULL))
+	if (svc->sticky)
+		x.protection = service_protection(s, svc);
+	if (x.protection.backups || x.protection.standby_ns || x.protection.obstacle ||
+	    store_slot_data_next(s, svc->o.id, NULL))
 		*visits += service_slots_visit(s, svc, now_ns, slot_check, &x);
 }
 

@@ -4,6 +4,7 @@
 #include "manager/rules/label_check.h"
 
 #include "base/mem.h"
+#include "model/value/backup_labels.h"
 
 #undef LABEL_CHECK
 #define LABEL_CHECK(name, function) {(name), (function)},
@@ -23,6 +24,8 @@ int labels_validate(const struct strmap *labels, enum label_scope scope, enum la
 		if (strmap_get(labels, checks[i].name) &&
 		    label_find(checks[i].name)->scope == scope)
 			rc = checks[i].check(labels, e);
+	if (rc == 0 && scope == LABEL_SCOPE_SERVICE && labels_mention_protection(labels))
+		rc = backup_labels_check(labels, e);
 	if (rc == 0 && scope == LABEL_SCOPE_SERVICE && !strmap_get(labels, HTTP_HOST_LABEL))
 		rc = route_labels_check(labels, e); /* it may have only named routes */
 	return rc;

@@ -9,6 +9,7 @@
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 #include "manager/rules/repository_keys.h"
+#include "manager/rules/slot_protection.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/swarm/verification.h"
@@ -54,8 +55,7 @@ bool maintenance_keys_are_due(const struct swarm_repository *r)
 
 bool maintenance_retention(const struct service *svc, struct retention *ret)
 {
-	return svc && !svc->pending_delete && !svc->retention_delay &&
-	       strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
+	return svc && !svc->pending_delete && !svc->retention_delay && service_wants_backups(svc) &&
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 
@@ -153,10 +153,12 @@ static int64_t schedule_resumes(const struct store *s, int64_t started_ns, int64
 }
 
 int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
-				   const struct slot_backup *b, int64_t now_ns)
+				   const struct slot_data *d, int64_t now_ns)
 {
+	const struct slot_backup *b = d->backup;
+
 	return b->run ? schedule_resumes(s, b->started, b->ended,
-					 backup_next_ns(&svc->spec.labels, b->started), now_ns)
+					 slot_backup_next_ns(svc, d->slot, b->started), now_ns)
 		      : 0;
 }
 

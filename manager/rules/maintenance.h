@@ -36,7 +36,7 @@ bool maintenance_repository_is_busy(const struct store *s);
  * outlasted its interval, the next one waits for retention, which would otherwise never run.
  */
 int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
-				   const struct slot_backup *b, int64_t now_ns);
+				   const struct slot_data *d, int64_t now_ns);
 /* Likewise for the slot's scheduled verifications, which also keep retention waiting. */
 int64_t maintenance_verification_resumes(const struct store *s, const struct service *svc,
 					 const struct slot_verification *v, int64_t now_ns);

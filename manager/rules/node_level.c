@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "model/service/mount.h"
 #include "model/service/task_features.h"
+#include "model/value/backup_labels.h"
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
 #include "model/wire/publish_on.h"
@@ -55,6 +56,9 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 	feature_use_add_labels(u, &spec->labels, LABEL_SCOPE_SERVICE);
 	if (spec->task.container)
 		feature_use_add_labels(u, &spec->task.container->labels, LABEL_SCOPE_CONTAINER);
+	feature_use_add(u, labels_need_data_defaults(&spec->labels), FEATURE_DATA_DEFAULTS,
+			"a label of backups or standby copies without " STICKY_LABEL
+			"=true and a schedule or an interval");
 	feature_use_add(u, route_targets_are_new(&spec->labels), FEATURE_NAMED_ROUTES, NEW_ROUTES);
 	feature_use_add(u, true, addresses,
 			addresses == FEATURE_PUBLISH_ON ? PUBLISH_MIXED_FEATURE

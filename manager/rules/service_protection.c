@@ -6,7 +6,9 @@
 #include "base/limits/swarm/repository.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/backup_labels.h"
 #include "model/value/protection.h"
@@ -24,15 +26,22 @@ static void order_stop_first(struct update_config *config)
 		str_set(&config->order, "stop-first");
 }
 
-bool service_protection_keep(const struct service_spec *from, struct service_spec *to)
+bool service_spec_can_protect(const struct service *svc, const struct service_spec *to)
 {
-	CLEANUP(strmap_done) struct strmap volumes = {0};
+	const struct service as = {.spec = *to, .facts = svc->facts};
 
-	if (!labels_are_weaker(&from->labels, &to->labels) || !to->mode.replicated ||
-	    !spec_volumes_read(to, &volumes))
+	return service_has_slots(&as) && service_data_mount(&as);
+}
+
+bool service_protection_keep(const struct service *from, struct service_spec *to)
+{
+	if (!labels_are_weaker(&from->spec.labels, &to->labels) ||
+	    service_sticky_mode(from) != STICKY_ALWAYS || !service_spec_can_protect(from, to))
 		return false;
-	labels_protection_keep(&from->labels, &to->labels);
-	strmap_set(&to->labels, STICKY_LABEL, "true");
+	labels_protection_keep(&from->spec.labels, &to->labels);
+	if (strmap_get(&to->labels, STICKY_LABEL) ||
+	    label_is(&from->spec.labels, STICKY_LABEL, "true"))
+		strmap_set(&to->labels, STICKY_LABEL, "true");
 	if (canary_count(&to->labels, 1))
 		label_remove_with_dependents(&to->labels, CANARY_LABEL);
 	if (label_is(&to->labels, STANDBY_FAILOVER_LABEL, "auto")) {
@@ -72,10 +81,17 @@ static bool delay_is_over(const struct retention_delay *d, const struct strmap *
 	return d->before.n && !retention_is_shorter(&d->before, labels);
 }
 
-void retention_delay_update(struct retention_delay **delay, const struct strmap *old,
-			    const struct strmap *labels, bool by_admin)
+/* A service's tasks may yet report unnamed volumes, to which its labels would then apply. */
+static bool service_may_expire_snapshots(const struct service *svc)
 {
-	bool had = strmap_get(old, BACKUP_LABEL), has = strmap_get(labels, BACKUP_LABEL);
+	return svc && (service_wants_backups(svc) || labels_configure_backups(&svc->spec.labels));
+}
+
+void retention_delay_update(struct retention_delay **delay, const struct service *before,
+			    const struct service *after, bool by_admin)
+{
+	bool had = service_may_expire_snapshots(before), has = service_may_expire_snapshots(after);
+	const struct strmap *old = had ? &before->spec.labels : NULL, *labels = &after->spec.labels;
 	struct retention_delay *d = *delay;
 
 	if (!had || !has || (d && delay_is_over(d, old, labels, by_admin))) {
@@ -88,7 +104,8 @@ void retention_delay_update(struct retention_delay **delay, const struct strmap 
 		return;
 	if (!d) {
 		d = *delay = xcalloc(1, sizeof *d);
-		strmap_set(&d->before, BACKUP_LABEL, strmap_get(old, BACKUP_LABEL));
+		if (strmap_get(old, BACKUP_LABEL))
+			strmap_set(&d->before, BACKUP_LABEL, strmap_get(old, BACKUP_LABEL));
 		strmap_set(&d->before, BACKUP_KEEP_LABEL, label_text(old, BACKUP_KEEP_LABEL));
 	}
 	if (d->before.n || d->hours)
@@ -97,14 +114,10 @@ void retention_delay_update(struct retention_delay **delay, const struct strmap 
 
 void retention_delayed_start(struct store_search *w, const struct store *s)
 {
-	store_search_start(w, s, store_range_label(KIND_SERVICE, INDEX_LABEL, BACKUP_LABEL));
+	store_search_start(w, s, store_range_all(KIND_SERVICE, INDEX_DELAYED));
 }
 
 const struct service *retention_delayed_next(struct store_search *w)
 {
-	const struct service *svc;
-
-	while ((svc = store_search_next(w)) && (!svc->retention_delay || svc->pending_delete))
-		continue;
-	return svc;
+	return store_search_next(w);
 }

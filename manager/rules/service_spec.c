@@ -398,8 +398,9 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	service_autoscale_keep(s, to);
 	service_sticky_keep(s, to);
 	canary_labels_keep(s, to);
-	(void)service_protection_keep(&s->spec, to);
-	retention_delay_update(&s->retention_delay, &s->spec.labels, &to->labels, false);
+	(void)service_protection_keep(s, to);
+	retention_delay_update(&s->retention_delay, s,
+			       &(struct service){.spec = *to, .facts = s->facts}, false);
 	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);
 	if (swap)

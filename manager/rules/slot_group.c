@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
 #include "model/service/affinity.h"
@@ -282,7 +283,7 @@ static int lead_rank(const struct store *s, const struct slot_ref *r)
 {
 	const struct slot_data *d = data_of(s, r);
 
-	return 4 * label_is(&r->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto") +
+	return 4 * service_protection(s, r->svc).automatic +
 	       2 * (d && d->standby && d->standby->node) + slot_is_wanted(*r);
 }
 
@@ -299,8 +300,7 @@ const struct slot_ref *slot_group_lead(const struct store *s, const struct slot_
 	const struct slot_ref *ret = NULL;
 
 	for (const struct slot_ref *r = group->v; r < group->v + group->n; r++)
-		if (strmap_get(&r->svc->spec.labels, STANDBY_LABEL) &&
-		    (!ret || lead_precedes(s, r, ret)))
+		if (service_protection(s, r->svc).standby_ns && (!ret || lead_precedes(s, r, ret)))
 			ret = r;
 	return ret;
 }
@@ -374,7 +374,7 @@ static void member_add(const struct store *s, struct slot_data *d, struct slot_r
 		.service_name = xstrdup(r.svc->spec.name),
 		.slot = r.slot,
 		.template_version = slot_is_wanted(r) ? r.svc->template_version : 0,
-		.essential = strmap_get(&r.svc->spec.labels, STANDBY_LABEL) != NULL};
+		.essential = slot_is_essential(s, r)};
 	(void)member_volumes_read(s, r, &theirs, NULL);
 	LIST_EACH (volume, &theirs) {
 		const char *owner = strmap_get(&d->volumes, volume->key);

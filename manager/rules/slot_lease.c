@@ -5,8 +5,8 @@
 
 #include "base/str.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_protection.h"
 #include "model/swarm/service.h"
-#include "model/value/labels.h"
 
 bool slot_lease_is_wanted(const struct store *s, const struct slot_data *d)
 {
@@ -15,8 +15,7 @@ bool slot_lease_is_wanted(const struct store *s, const struct slot_data *d)
 	if (!d->standby || !d->standby->lease.id)
 		return false;
 	svc = store_service(s, d->service);
-	return svc && !svc->pending_delete && strmap_get(&svc->spec.labels, STANDBY_LABEL) &&
-	       label_is(&svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto") &&
+	return svc && !svc->pending_delete && service_protection(s, svc).automatic &&
 	       str_same(d->node, sticky_node(svc->sticky, d->slot)) &&
 	       store_node(s, str_or_empty(d->standby->node));
 }

@@ -6,6 +6,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/rules/repository_check.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/service/service_data.h"
 #include "model/swarm/service.h"
@@ -73,6 +74,30 @@ static void group_state_borrow(const struct store *s, struct slot_data *shown)
 	}
 }
 
+/* Shows the backups of the slot that saves the data, and the time of the next one. */
+static void saver_state_borrow(const struct store *s, const struct service *svc,
+			       struct slot_view *v)
+{
+	const struct slot_backup *own = v->d.backup;
+	const struct slot_ref *saver;
+	const struct slot_data *d;
+	struct slot_set group;
+	int64_t next;
+
+	slot_group_find(s, svc, v->d.slot, &group);
+	saver = slot_group_saver(s, &group);
+	d = saver ? store_slot_data(s, saver->svc->o.id, saver->slot) : NULL;
+	if (!d || !d->backup)
+		return;
+	/* A client follows the backup that it has requested for this slot. */
+	if (!own || (!own->running && own->ended < d->backup->succeeded))
+		v->d.backup = d->backup;
+	next = slot_backup_next_ns(saver->svc, saver->slot, d->backup->since);
+	if (next != INT64_MAX &&
+	    (slot_is_in_use(*saver) || slot_backup_is_owed(saver->svc, d->backup)))
+		v->next_backup = next;
+}
+
 unsigned service_slots_visit(const struct store *s, const struct service *svc, int64_t now_ns,
 			     slot_visitor *visit, void *arg)
 {
@@ -100,12 +125,11 @@ unsigned service_slots_visit(const struct store *s, const struct service *svc, i
 		if (!stored[slot])
 			made = slot_data_new(s, svc, slot, now_ns);
 		d = made ? made : store_slot_data(s, svc->o.id, slot);
-		next = d->backup ? backup_next_ns(&svc->spec.labels, d->backup->since) : INT64_MAX;
 		v = (struct slot_view){.d = *d,
 				       .bound = service_sticky_mode(svc) == STICKY_ALWAYS,
-				       .wanted = wanted[slot],
-				       .now = now_ns,
-				       .next_backup = wanted[slot] && next != INT64_MAX ? next : 0};
+				       .wanted = wanted[slot] || service_is_job(&svc->spec),
+				       .now = now_ns};
+		saver_state_borrow(s, svc, &v);
 		if (wanted[slot] && d->verification && d->verification->scheduled) {
 			next = verification_next_ns(&svc->spec.labels, d->verification->since);
 			v.next_verification = next != INT64_MAX ? next : 0;

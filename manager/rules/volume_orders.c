@@ -5,9 +5,11 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/verification_order.h"
 #include "model/swarm/service.h"
+#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
 #define PEER_PORT ":2377"
@@ -73,18 +75,23 @@ static uint64_t label_ms(const struct service *svc, const char *name)
 	return (uint64_t)(label_number(&svc->spec.labels, name) / NS_PER_MS);
 }
 
-/* Returns the shortest interval that a service of the group asks for, or 0. */
+/* Returns the shortest interval that a service of the group has, or 0. A label goes first. */
 static uint64_t standby_interval_ms(const struct deriving *x)
 {
-	uint64_t ret = label_ms(x->svc, STANDBY_LABEL);
+	int64_t ret = service_protection(x->store, x->svc).standby_ns;
+	bool labelled = labels_ask_for(&x->svc->spec.labels, STANDBY_LABEL);
 
 	LIST_EACH (m, &x->d->members) {
 		const struct service *svc = store_service(x->store, m->service);
-		uint64_t ms = svc ? label_ms(svc, STANDBY_LABEL) : 0;
+		int64_t ns;
 
-		ret = ms ? MIN_OF(ret, ms) : ret;
+		if (!ret || !svc || !labels_ask_for(&svc->spec.labels, STANDBY_LABEL))
+			continue;
+		ns = label_number(&svc->spec.labels, STANDBY_LABEL);
+		ret = labelled ? MIN_OF(ret, ns) : ns;
+		labelled = true;
 	}
-	return ret;
+	return (uint64_t)(ret / NS_PER_MS);
 }
 
 static bool group_is_held(const struct deriving *x)
@@ -262,14 +269,15 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	auto_free char *copy = xasprintf("backup-%s", x->d->o.id);
 	struct volume_order *o;
 
-	if (str_same(x->node, x->d->node) && strmap_get(&x->svc->spec.labels, BACKUP_LABEL))
+	if (str_same(x->node, x->d->node) && service_protection(x->store, x->svc).backups)
 		strs_add(&x->out->keep, copy);
 	if (!b->running || group_is_held(x) ||
 	    !(o = order_add(x, x->d->node, ORDER_BACKUP, b->run, copy)))
 		return;
 	order_volumes_set(x, o, slot_own_volumes);
 	o->pause_ms = label_ms(x->svc, SNAPSHOT_PAUSE_LABEL);
-	o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
+	if (slot_is_wanted((struct slot_ref){x->svc, x->d->slot})) /* or it has no task */
+		o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
 	o->by_token = b->by_token;
 	o->renews = b->renews;
 	o->stack_life = x->svc->stack_life;

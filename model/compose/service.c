@@ -14,7 +14,6 @@
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/depends.h"
 #include "model/service/service_settings.h"
-#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
@@ -470,8 +469,6 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	    !spec->mode.global_job)
 		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
 	labels_normalize(&spec->labels);
-	if (spec->mode.replicated)
-		labels_imply_sticky(&spec->labels);
 	labels_normalize(&m.c->labels);
 	stack_service_local(p, &m);
 	restart_fill(p, &m);

@@ -11,6 +11,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
 #define SLUG_LEN 40    /* characters of the path that the name of an unnamed volume repeats */
@@ -135,7 +136,8 @@ enum sticky_mode service_sticky_mode(const struct service *svc)
 		return sticky_mode_of(&svc->spec.labels);
 	if (!service_has_slots(svc))
 		return STICKY_OFF;
-	if (service_data_mount(svc) || (facts && facts->reads))
+	if (service_data_mount(svc) || (facts && facts->reads) ||
+	    labels_protect_volumes(&svc->spec.labels))
 		return STICKY_ALWAYS;
 	return facts && facts->unnamed && service_replicas(&svc->spec) <= LIMIT_STICKY_SLOTS
 		       ? STICKY_PREFER

@@ -63,6 +63,14 @@ static const struct field service_defaults_fields[] = {
 #undef T
 TABLE_DEFINE(service_defaults, service_defaults_fields, TABLE_REST(service_defaults));
 
+#define T struct standby_defaults
+static const struct field standby_defaults_fields[] = {
+	FIELD_I64(T, 1, interval, "Interval", FIELD_OMIT),
+	FIELD_BOOL(T, 2, automatic, "AutomaticFailover", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(standby_defaults, standby_defaults_fields, TABLE_REST(standby_defaults));
+
 #define T struct cluster_spec
 static const struct field cluster_spec_fields[] = {
 	FIELD_STR(T, 1, name, "Name", 0),
@@ -74,6 +82,7 @@ static const struct field cluster_spec_fields[] = {
 	FIELD_RAW(T, 7, task_defaults, "TaskDefaults", FIELD_OMIT),
 	FIELD_OBJ(T, 8, encryption, "EncryptionConfig", 0, encryption_settings),
 	FIELD_PTR(T, 9, service_defaults, "ServiceDefaults", FIELD_OMIT, service_defaults),
+	FIELD_PTR(T, 10, standby, "Standby", FIELD_OMIT, standby_defaults),
 };
 #undef T
 TABLE_DEFINE(cluster_spec, cluster_spec_fields, TABLE_REST(cluster_spec));

@@ -72,6 +72,14 @@ struct service_defaults {
 };
 extern const struct table service_defaults_table;
 
+/* The standby copies of services without the labels. In an update, an empty one removes it. */
+struct standby_defaults {
+	int64_t interval; /* in ns; 0 means none */
+	bool automatic;   /* failover */
+	struct table_rest *rest;
+};
+extern const struct table standby_defaults_table;
+
 struct cluster_spec {
 	char *name;
 	struct strmap labels;
@@ -82,6 +90,7 @@ struct cluster_spec {
 	char *task_defaults; /* raw JSON */
 	struct encryption_settings encryption;
 	struct service_defaults *service_defaults;
+	struct standby_defaults *standby;
 	struct table_rest *rest;
 };
 extern const struct table cluster_spec_table;

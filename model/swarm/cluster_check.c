@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "base/limits/swarm/volumes.h"
 #include "model/swarm/cluster.h"
 #include "model/value/external_ca.h"
 #include "model/swarm/task_defaults.h"
@@ -38,11 +39,16 @@ static int ticks_check(const struct raft_settings *raft, struct err *e)
 int cluster_spec_check(const struct cluster_spec *s, struct err *e)
 {
 	const int64_t *deadline = s->orchestration.progress_deadline;
+	int64_t standby = s->standby ? s->standby->interval : 0;
 	auto_external_cas cas = {0};
 
 	if (deadline && *deadline && (*deadline < NS_PER_SEC || *deadline > NS_SPAN_MAX))
 		return err_set(e, -EINVAL,
 			       "the progress deadline must be from 1s to 73 years, or 0 for none");
+	if (standby && (standby < NS_PER_SEC || standby > LIMIT_STANDBY_INTERVAL_S * NS_PER_SEC))
+		return err_set(
+			e, -EINVAL,
+			"the interval of standby copies must be from 1s to 24h, or 0 for none");
 	if (external_cas_read(s->ca.external, &cas, e) < 0)
 		return -EINVAL;
 	if (s->ca.node_cert_expiry != 0 && s->ca.node_cert_expiry < CERT_EXPIRY_MIN)

@@ -176,6 +176,8 @@ static int64_t label_parse(const struct label *l, const char *text)
 			return -1;
 		break;
 	case LABEL_DURATION:
+		if (l->choices[0] && strcmp(text, l->choices[0]) == 0) /* its word for none */
+			return 0;
 		if (duration_parse(text, &n) < 0)
 			return -1;
 		break;

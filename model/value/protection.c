@@ -20,6 +20,14 @@ struct gaps {
 	int64_t shortest, longest;
 };
 
+/* Returns the schedule in a label, or one with the gaps of its default. NULL stands for none. */
+static const char *schedule_of(const struct strmap *labels, const char *name)
+{
+	if (strmap_get(labels, name))
+		return labels_ask_for(labels, name) ? strmap_get(labels, name) : NULL;
+	return str_same(name, BACKUP_LABEL) ? "@daily" : NULL;
+}
+
 /* Measures the schedule's gaps over four years of UTC, so the result does not depend on today. */
 static struct gaps schedule_gaps(const struct strmap *labels, const char *name)
 {
@@ -28,7 +36,7 @@ static struct gaps schedule_gaps(const struct strmap *labels, const char *name)
 	const struct zone *utc;
 	struct cron cron;
 
-	if (cron_parse(strmap_get(labels, name), &cron, NULL) < 0 ||
+	if (cron_parse(schedule_of(labels, name), &cron, NULL) < 0 ||
 	    zone_find(NULL, &utc, NULL) < 0)
 		return (struct gaps){0};
 	first = at = cron_next(&cron, utc, -1);
@@ -49,7 +57,7 @@ static struct gaps schedule_gaps(const struct strmap *labels, const char *name)
 
 static bool schedules_differ(const struct strmap *a, const struct strmap *b, const char *name)
 {
-	return !str_same(strmap_get(a, name), strmap_get(b, name));
+	return !str_same(schedule_of(a, name), schedule_of(b, name));
 }
 
 /* ---- Retentions ---- */
@@ -96,7 +104,7 @@ bool retention_is_shorter(const struct strmap *from, const struct strmap *to)
 	struct counts was, is;
 	struct gaps before, after;
 
-	if (!strmap_get(from, BACKUP_LABEL) || !strmap_get(to, BACKUP_LABEL))
+	if (!schedule_of(from, BACKUP_LABEL) || !schedule_of(to, BACKUP_LABEL))
 		return false;
 	was = counts_read(from);
 	is = counts_read(to);
@@ -112,27 +120,50 @@ bool retention_is_shorter(const struct strmap *from, const struct strmap *to)
 
 /* ---- Labels ---- */
 
+/* Returns shoal.backup or shoal.standby if the label is below it, and otherwise NULL. */
+static const char *label_parent(const char *name)
+{
+	const char *parent = label_is_below(name, BACKUP_LABEL) ? BACKUP_LABEL : STANDBY_LABEL;
+
+	return label_is_below(name, parent) && !str_same(name, parent) ? parent : NULL;
+}
+
+static bool labels_turn_off(const struct strmap *labels, const char *name)
+{
+	return name && str_same(strmap_get(labels, name), PROTECTION_OFF);
+}
+
+static bool labels_allow_copies(const struct strmap *labels)
+{
+	return schedule_of(labels, BACKUP_LABEL) || labels_ask_for(labels, STANDBY_LABEL);
+}
+
 bool label_is_weaker(const struct label *l, const struct strmap *from, const struct strmap *to)
 {
+	const char *parent = l->protects ? label_parent(l->name) : NULL;
 	bool had, has;
 
-	if (!l->protects || !labels_protect_volumes(from) ||
-	    (l->needs && !(strmap_get(from, l->needs) && strmap_get(to, l->needs))))
+	if (!l->protects || labels_turn_off(from, parent) || labels_turn_off(to, parent))
+		return false;
+	if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
+		return retention_is_shorter(from, to);
+	if (str_same(strmap_get(from, l->name), strmap_get(to, l->name)))
 		return false;
 	had = strmap_get(from, l->name) != NULL;
 	has = strmap_get(to, l->name) != NULL;
 	switch (l->protects) {
-	case LABEL_PROTECTS_IF_HIGHER:
-		return labels_protect_volumes(to) &&
+	case LABEL_PROTECTS_IF_HIGHER: /* a standby that is removed stands for its failover too */
+		return labels_allow_copies(from) && labels_allow_copies(to) &&
+		       !(parent && strmap_get(from, parent) && !strmap_get(to, parent) && !has) &&
 		       label_number(to, l->name) < label_number(from, l->name);
-	case LABEL_PROTECTS_IF_LOWER:
-		return had && (!has || label_number(to, l->name) > label_number(from, l->name));
-	case LABEL_PROTECTS_IF_MORE_OFTEN:
-		return had && (!has || (schedules_differ(from, to, l->name) &&
-					schedule_gaps(to, l->name).longest >
-						schedule_gaps(from, l->name).longest));
-	case LABEL_PROTECTS_IF_KEPT_LONGER:
-		return retention_is_shorter(from, to);
+	case LABEL_PROTECTS_IF_LOWER: /* without the label, the swarm's default may apply */
+		return labels_turn_off(to, l->name) ||
+		       (labels_ask_for(from, l->name) &&
+			(!has || label_number(to, l->name) > label_number(from, l->name)));
+	case LABEL_PROTECTS_IF_MORE_OFTEN: /* a chosen time is better than the default's */
+		return schedule_of(from, l->name) &&
+		       (!schedule_of(to, l->name) || schedule_gaps(to, l->name).longest + !has >
+							     schedule_gaps(from, l->name).longest);
 	default:
 		return had && !has;
 	}
@@ -140,7 +171,8 @@ bool label_is_weaker(const struct label *l, const struct strmap *from, const str
 
 bool labels_are_weaker(const struct strmap *from, const struct strmap *to)
 {
-	if (!labels_protect_volumes(from))
+	if (!labels_mention_protection(from) && !labels_mention_protection(to) &&
+	    !strmap_get(from, SNAPSHOT_PAUSE_LABEL) && !strmap_get(to, SNAPSHOT_PAUSE_LABEL))
 		return false;
 	for (const struct label *l = label_table; l->name; l++)
 		if (label_is_weaker(l, from, to))
@@ -156,24 +188,24 @@ static void label_copy(const struct strmap *from, struct strmap *to, const char 
 		strmap_remove(to, name);
 }
 
-/* Copies a label with those that need it, except the ones that `to` may have a better value for. */
+/* Copies a label. The backups' schedule takes its time zone along. */
 static void label_keep(const struct strmap *from, struct strmap *to, const char *name)
 {
-	bool absent = !strmap_get(to, name);
-
 	label_copy(from, to, name);
-	for (const struct label *l = label_table; l->name; l++)
-		if (str_same(l->needs, name) && (absent || !l->protects))
-			label_copy(from, to, l->name);
+	if (str_same(name, BACKUP_LABEL))
+		label_copy(from, to, BACKUP_ZONE_LABEL);
 }
 
-/* Takes the higher count of each rule, and the schedule of `from` if that is not enough. */
-static void retention_keep(const struct strmap *from, struct strmap *to)
+/*
+ * Takes the higher count of each rule, or those of `from` unless `to` has labels for backups. It
+ * takes the schedule of `from` too if that is not enough.
+ */
+static void retention_keep(const struct strmap *from, struct strmap *to, bool has_choice)
 {
 	struct counts was = counts_read(from), is = counts_read(to);
 	auto_buf text = BUF_INIT(SIZE_MAX);
 
-	if (counts_cover(&was, &is)) {
+	if (!has_choice || counts_cover(&was, &is)) {
 		label_copy(from, to, BACKUP_KEEP_LABEL);
 	} else if (!counts_cover(&is, &was)) {
 		for (size_t i = 0; i < RULES; i++)
@@ -186,17 +218,38 @@ static void retention_keep(const struct strmap *from, struct strmap *to)
 		label_keep(from, to, BACKUP_LABEL);
 }
 
-/* A label comes after the one that it needs in the table, so one pass is enough. */
+/* A label comes after the one that it is below in the table, so one pass is enough. */
 void labels_protection_keep(const struct strmap *from, struct strmap *to)
 {
+	bool has_choice = labels_configure_backups(to);
+
 	for (const struct label *l = label_table; l->name; l++) {
 		if (!label_is_weaker(l, from, to))
 			continue;
 		if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
-			retention_keep(from, to);
+			retention_keep(from, to, has_choice);
 		else
 			label_keep(from, to, l->name);
 	}
+}
+
+/* Copies a label that `to` lacks. */
+static void label_fill(const struct strmap *from, struct strmap *to, const char *name)
+{
+	if (strmap_get(to, name) || !strmap_get(from, name))
+		return;
+	label_copy(from, to, name);
+	if (str_same(name, BACKUP_LABEL) && !strmap_get(to, BACKUP_ZONE_LABEL))
+		label_copy(from, to, BACKUP_ZONE_LABEL);
+}
+
+void labels_omitted_keep(const struct strmap *from, struct strmap *to)
+{
+	for (const struct label *l = label_table; l->name; l++)
+		if (label_is_weaker(l, from, to))
+			label_fill(from, to, l->name);
+	if (retention_is_shorter(from, to))
+		label_fill(from, to, BACKUP_LABEL);
 }
 
 void label_remove_with_dependents(struct strmap *labels, const char *name)

@@ -3,7 +3,9 @@
  */
 #pragma once
 
-#define LIMIT_DATA_SLOTS 1000u      /* slots of a swarm with a backup, a standby or an operation */
+/* Slots with backups or a standby that no label asks for are added only below this number. */
+#define LIMIT_DEFAULT_SLOTS 1500u
+#define LIMIT_DATA_SLOTS 2000u      /* slots of a swarm with a backup, a standby or an operation */
 #define LIMIT_SLOT_VOLUMES 16u      /* volumes of one such slot */
 #define LIMIT_SLOT_VOLUME_NAME 200  /* bytes of their names, which leaves room for a suffix */
 #define LIMIT_SLOT_CLEANUPS 16u     /* unfinished cleanups of one slot on its former nodes */
@@ -20,10 +22,13 @@
 #define LIMIT_BACKUP_COMMAND 4096  /* bytes of the label shoal.backup.command */
 #define LIMIT_BACKUP_RETRIES 2     /* further attempts after a scheduled backup has failed */
 #define LIMIT_BACKUP_RETRY_S 600   /* delay before each */
+#define LIMIT_BACKUP_FIRST_S 900   /* a first backup's wait for the task, or a label's schedule */
+#define LIMIT_BACKUP_NIGHT_H 6     /* hours after midnight over which default backups are spread */
 #define LIMIT_SNAPSHOT_PAUSE_S 600 /* the longest pause that a service may allow */
 /* A freeze waits this long, in addition to its limit, for what else its containers are doing. */
 #define LIMIT_FREEZE_WAIT_MS 5000
 
+#define LIMIT_STANDBY_INTERVAL_S 86400 /* the longest interval between two updates of a copy */
 #define LIMIT_STANDBY_DOWN_S 600 /* how long a standby's node is down before another is chosen */
 #define LIMIT_STANDBY_UNFIT_S 60 /* the same, for a node on which the task does not fit */
 #define LIMIT_STANDBY_ORPHANED_S 600 /* how long a removed service's copy waits for a new name */

@@ -27,16 +27,17 @@ void wrap_slot_partners_find(const struct store *s, const struct service *svc, u
 }
 
 WRAP(service_protection_keep);
-bool wrap_service_protection_keep(const struct service_spec *from, struct service_spec *to)
+bool wrap_service_protection_keep(const struct service *from, struct service_spec *to)
 {
 	return flaw != FLAW_PROTECTION_REVERTED && real_service_protection_keep(from, to);
 }
 
 WRAP(retention_delay_update);
-void wrap_retention_delay_update(struct retention_delay **delay, const struct strmap *old,
-				 const struct strmap *labels, bool by_admin)
+void wrap_retention_delay_update(struct retention_delay **delay, const struct service *before,
+				 const struct service *after, bool by_admin)
 {
-	real_retention_delay_update(delay, old, labels, by_admin || flaw == FLAW_RETENTION_AT_ONCE);
+	real_retention_delay_update(delay, before, after,
+				    by_admin || flaw == FLAW_RETENTION_AT_ONCE);
 }
 
 WRAP(slots_fit);

@@ -46,7 +46,7 @@ static void an_automatic_rollback_that_turns_on_backups_removes_nothing_at_once(
 	swarm_start(LABELS(BACKUP_LABEL, "@hourly"));
 	time_pass(MINUTE);
 	s = db_edit();
-	strmap_remove(&s->spec.labels, BACKUP_LABEL);
+	strmap_set(&s->spec.labels, BACKUP_LABEL, "off");
 	update_fail(s);
 	assert_true(label_is(&db()->spec.labels, BACKUP_LABEL, "@hourly"));
 	assert_false(maintenance_retention(db(), &(struct retention){0}));
@@ -57,6 +57,14 @@ static bool retention_is_due(void)
 	CLEANUP(strs_done) struct strs snapshots = {0};
 
 	return maintenance_forget_due(c->store, c->now, &snapshots) <= c->now;
+}
+
+/* Adds a repository, and lets the backup pass that does not wait for the schedule. */
+static void first_backup_await(void)
+{
+	repository_add(c);
+	time_pass(LIMIT_BACKUP_FIRST_S * SECOND + MINUTE);
+	assert_true(data()->backup->succeeded);
 }
 
 /* Lets a scheduled backup run for `ns`, and leaves the next one running if it starts. */
@@ -101,7 +109,7 @@ static void a_backup_waits_for_retention_only_as_long_as_it_ran(void **state)
 static void a_backup_within_its_interval_does_not_wait(void **state)
 {
 	swarm_start(LABELS(BACKUP_LABEL, "@hourly"));
-	repository_add(c);
+	first_backup_await();
 	backup_take(50 * MINUTE);
 	time_pass(11 * MINUTE);
 	assert_true(data()->backup->running);
@@ -133,7 +141,7 @@ static void a_clock_that_was_behind_starts_no_further_backup(void **state)
 	auto_free char *run = NULL;
 
 	swarm_start(LABELS(BACKUP_LABEL, "0 3 * * *"));
-	repository_add(c);
+	first_backup_await();
 	time_pass(24 * HOUR);
 	run = xstrdup(data()->backup->run);
 	clock_step(-240 * HOUR);
@@ -149,7 +157,7 @@ static void a_clock_that_was_behind_starts_no_further_backup(void **state)
 static void backups_from_a_schedule_that_keeps_moving_displace_no_others(void **state)
 {
 	swarm_start(LABELS(BACKUP_LABEL, "0 3 * * *"));
-	repository_add(c);
+	first_backup_await();
 	time_pass(24 * HOUR);
 	assert_false(data()->backup->by_token);
 	for (int i = 0; i < 3; i++) {

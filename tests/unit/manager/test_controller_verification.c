@@ -98,6 +98,7 @@ static void a_scheduled_failure_is_retried(void **state)
 static void a_schedule_without_a_backup_or_a_result_becomes_overdue(void **state)
 {
 	swarm_start(HOURLY);
+	failing = ORDER_BACKUP;
 	repository_add(c);
 	work();
 	time_pass(HOUR);
@@ -105,6 +106,7 @@ static void a_schedule_without_a_backup_or_a_result_becomes_overdue(void **state
 	time_pass(HOUR + MINUTE);
 	assert_says(problem_message("verification-overdue"),
 		    "never been verified: it has no backup");
+	failing = 0;
 	back_up("db");
 	assert_null(problem_message("verification-overdue"));
 	stalled = ORDER_VERIFY;

@@ -53,10 +53,8 @@ static int teardown(void **state)
 static int web_deploy(const char *token, const char *labels, const char *members)
 {
 	auto_free char *text = xasprintf(SHOP_WEB("'Labels':{%s},%s"), labels, members);
-	struct service_spec *spec = service_parse(text);
 
-	labels_imply_sticky(&spec->labels);
-	return deploy_spec(token, spec);
+	return deploy_spec(token, service_parse(text));
 }
 
 #define EDIT(type, name, old, statement)                \
@@ -130,7 +128,7 @@ static void what_is_not_copied_gets_a_warning(void **state)
 	assert_non_null(strstr(last_warning, "shoal backup enable"));
 	repository_add();
 	assert_done(web_deploy(
-		ADMIN, DAILY,
+		ADMIN, DAILY "," STICKY,
 		MOUNTS(DATA
 		       ",{'Target':'/r','Type':'volume','Source':'shop_data','ReadOnly':true}")));
 	assert_string_equal(last_warning, "");
@@ -156,20 +154,28 @@ static void automatic_failover_refuses_two_writers(void **state)
 	assert_done(web_deploy(ADMIN, AUTO, MOUNTS(DATA)));
 }
 
-static void dropping_the_label_needs_a_choice_of_placement(void **state)
+static void labels_that_could_have_no_effect_are_refused(void **state)
 {
-	web_protect(DAILY);
-	assert_fails(web_deploy(ADMIN, "", MOUNTS(DATA)), -EINVAL, "would no longer be sticky");
-	assert_done(web_deploy(ADMIN, STICKY, MOUNTS(DATA)));
+	static const char *const labels[] = {DAILY, STANDBY, "'" BACKUP_KEEP_LABEL "':'3'"};
+
+	for (size_t i = 0; i < ARRAY_LEN(labels); i++) {
+		auto_free char *cache = xasprintf("%s,'" STICKY_LABEL "':'false'", labels[i]);
+
+		assert_fails(web_deploy(ADMIN, cache, MOUNTS(DATA)), -EINVAL, "an empty volume");
+		assert_fails(web_deploy(ADMIN, labels[i], "'Mode':{'Global':{}}," MOUNTS(DATA)),
+			     -EINVAL, "only replicated services");
+	}
+	assert_fails(web_deploy(ADMIN, "'" STANDBY_FAILOVER_LABEL "':'auto'", MOUNTS(DATA)),
+		     -EINVAL, "without the label shoal.standby");
+	assert_done(web_deploy(ADMIN, "'" BACKUP_LABEL "':'off','" STICKY_LABEL "':'false'",
+			       MOUNTS(DATA)));
 }
 
-static void a_rollback_to_before_the_label_stays_sticky(void **state)
+static void the_labels_add_no_other_label(void **state)
 {
+	web_protect(DAILY "," STANDBY);
+	assert_null(strmap_get(&service_of("shop_web")->spec.labels, STICKY_LABEL));
 	assert_done(web_deploy(ADMIN, "", MOUNTS(DATA)));
-	web_protect(DAILY);
-	assert_done(roll_back(ADMIN));
-	assert_true(labels_protect_volumes(&service_of("shop_web")->spec.labels));
-	assert_true(label_is(&service_of("shop_web")->spec.labels, STICKY_LABEL, "true"));
 }
 
 static void replicas_beyond_the_limit_of_slots_are_refused(void **state)
@@ -178,7 +184,7 @@ static void replicas_beyond_the_limit_of_slots_are_refused(void **state)
 	slots_fill(LIMIT_DATA_SLOTS - 2);
 	assert_done(web_deploy(ADMIN, STANDBY, REPLICAS(2) MOUNTS(DATA)));
 	assert_fails(web_deploy(ADMIN, STANDBY, REPLICAS(3) MOUNTS(DATA)), -EINVAL,
-		     "at most 1000 slots");
+		     "at most 2000 slots");
 }
 
 /* ---- Scoped tokens ---- */
@@ -218,8 +224,9 @@ static void a_backup_command_does_not_reach_an_admins_older_task(void **state)
 
 static void a_token_copies_no_unchecked_volume(void **state)
 {
-	assert_done(web_deploy(ADMIN, STICKY, MOUNTS(DATA)));
+	assert_done(web_deploy(ADMIN, "'" BACKUP_LABEL "':'off'", MOUNTS(DATA)));
 	web_place();
+	assert_fails(web_deploy("ci", "", MOUNTS(DATA)), -EACCES, "no node has checked");
 	assert_fails(web_deploy("ci", DAILY, MOUNTS(DATA)), -EACCES, "no node has checked");
 	assert_fails(web_deploy("ci", STANDBY, MOUNTS(DATA)), -EACCES, "no node has checked");
 	assert_fails(slot_ask("ci", CONTROL_SLOT_MOVE), -EACCES, "no node has checked");
@@ -306,6 +313,8 @@ static void a_daily_backup_is_overdue_after_the_longest_grace(void **state)
 	EDIT(node, n, store_node(store, "n1"), n->status.state = NODE_DOWN);
 	assert_found(limit + 1, "!backup-overdue", "its node is not ready");
 	EDIT(task, t, store_task(store, "task"), t->desired = TASK_REMOVE);
+	EDIT(service, s, service_of("shop_web"),
+	     s->spec.mode.replicated->replicas = xcalloc(1, sizeof(uint64_t)));
 	assert_found(limit + 1, "", "");
 }
 
@@ -329,7 +338,8 @@ static void a_frequent_backup_gets_the_shortest_grace(void **state)
 	assert_found(limit, "backup-failed", "no backup repository");
 	assert_found(limit + 1, "!backup-overdue", "never been backed up: the swarm has no backup");
 	repository_add();
-	assert_found(limit, "", "");
+	assert_found(MIDNIGHT + LIMIT_BACKUP_FIRST_S * NS_PER_SEC, "", "");
+	assert_found(limit, "backup-missing", "takes the first one");
 	/* Each attempt moves the schedule on, but not the time from which a success is awaited. */
 	SLOT_EDIT(slot_backup_begin(d->backup, "run", d->backup->since = limit));
 	assert_found(limit + 1, "!backup-overdue", "still running");
@@ -468,10 +478,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(what_is_not_copied_gets_a_warning, setup, teardown),
 		cmocka_unit_test_setup_teardown(automatic_failover_refuses_two_writers, setup,
 						teardown),
-		cmocka_unit_test_setup_teardown(dropping_the_label_needs_a_choice_of_placement,
-						setup, teardown),
-		cmocka_unit_test_setup_teardown(a_rollback_to_before_the_label_stays_sticky, setup,
+		cmocka_unit_test_setup_teardown(labels_that_could_have_no_effect_are_refused, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(the_labels_add_no_other_label, setup, teardown),
 		cmocka_unit_test_setup_teardown(replicas_beyond_the_limit_of_slots_are_refused,
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(a_backup_command_needs_the_grant_exec, setup,

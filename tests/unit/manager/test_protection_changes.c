@@ -9,11 +9,13 @@
 #include "manager/problems/scan.h"
 #include "manager/rules/service_protection.h"
 #include "manager/rules/maintenance.h"
+#include "model/service/service_data.h"
 #include "model/swarm/stack_follow.h"
 #include "model/value/protection.h"
 
 #define STICKY "'" STICKY_LABEL "':'true'"
 #define DAILY "'" BACKUP_LABEL "':'@daily'"
+#define OFF "'" BACKUP_LABEL "':'off'"
 #define KEEP(rules) DAILY ",'" BACKUP_KEEP_LABEL "':'" rules "'"
 #define AUTO "'" STANDBY_LABEL "':'5s','" STANDBY_FAILOVER_LABEL "':'auto'"
 #define ALL KEEP("10") "," AUTO
@@ -39,7 +41,7 @@ static void assert_protected(const char *name)
 	assert_true(label_is(labels_of(name), BACKUP_KEEP_LABEL, "10"));
 	assert_true(label_is(labels_of(name), STANDBY_LABEL, "5s"));
 	assert_true(label_is(labels_of(name), STANDBY_FAILOVER_LABEL, "auto"));
-	assert_true(label_is(labels_of(name), STICKY_LABEL, "true"));
+	assert_int_equal(service_sticky_mode(service_of(name)), STICKY_ALWAYS);
 }
 
 /* Counts the warnings of the latest request that have these words. */
@@ -85,10 +87,8 @@ static struct service_spec *spec_of(const char *name, const char *labels, const 
 {
 	auto_free char *text =
 		xasprintf("{'Name':'shop_%s','Labels':{%s},%s}", name, labels, members);
-	struct service_spec *spec = service_parse(text);
 
-	labels_imply_sticky(&spec->labels);
-	return spec;
+	return service_parse(text);
 }
 
 static void web_deploy(const char *token, const char *labels, const char *members)
@@ -126,7 +126,7 @@ static void member_add(const char *name, const char *labels, const char *members
 {
 	auto_free char *text = xasprintf("'Labels':{%s},%s", labels, members);
 
-	labels_imply_sticky(&add(name, text)->labels);
+	(void)add(name, text);
 }
 
 static void stack_deploy(const char *token, const char *name, const char *labels)
@@ -152,7 +152,8 @@ static void each_requested_rollback_keeps_the_labels_and_says_so(void **state)
 		assert_done(web_ask(ADMIN, kinds[i]));
 		assert_string_equal(web()->env.v[0], "V=1");
 		assert_protected("shop_web");
-		assert_true(warned("keeps its protection (shoal.backup, shoal.standby)"));
+		assert_true(warned("keeps its protection (shoal.backup, shoal.backup.keep, "
+				   "shoal.standby)"));
 		assert_false(warned(LOSES) || service_of("shop_web")->retention_delay);
 		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
 	}
@@ -214,7 +215,7 @@ static void a_rollback_to_a_version_without_volumes_warns(void **state)
 	web_deploy(ADMIN, "", ENV("1"));
 	web_deploy(ADMIN, ALL, RELEASE(2));
 	web_roll_back(ADMIN);
-	assert_int_equal(warned(LOSES), 2);
+	assert_int_equal(warned(LOSES), 3);
 	assert_false(warned("keeps its protection"));
 	web_send(&service_of("shop_web")->spec, false);
 }
@@ -299,7 +300,7 @@ static void a_recreated_service_gets_the_labels_that_its_volume_last_had(void **
 	assert_done(restore(ADMIN, 1));
 	assert_protected("shop_web");
 
-	stack_deploy(ADMIN, "web", STICKY);
+	stack_deploy(ADMIN, "web", OFF ",'" STANDBY_LABEL "':'off'");
 	stack_deploy(ADMIN, NULL, NULL);
 	assert_done(restore(ADMIN, 1));
 	assert_false(labels_protect_volumes(labels_of("shop_web")));
@@ -319,12 +320,55 @@ static void only_one_user_of_a_volume_inherits_the_labels(void **state)
 /* It may run on another copy of the volume, whose backups would protect nothing. */
 static void a_user_that_is_not_sticky_does_not_inherit_the_labels(void **state)
 {
-	stack_deploy(ADMIN, "report", "");
-	member_add("report", "", RELEASE(1));
+	stack_deploy(ADMIN, "report", "'" STICKY_LABEL "':'false'");
+	member_add("report", "'" STICKY_LABEL "':'false'", RELEASE(1));
 	stack_deploy(ADMIN, "db", ALL);
 	assert_done(restore(ADMIN, 1));
 	assert_false(labels_protect_volumes(labels_of("shop_report")));
 	assert_true(warned(LOSES));
+}
+
+/* ---- Deployments ---- */
+
+#define FROM_FILE "'com.docker.stack.image':'x'"
+
+static void a_deployment_keeps_the_labels_that_its_file_lacks(void **state)
+{
+	stack_deploy("ci", "web", ALL);
+	stack_deploy("ci", "web", "");
+	assert_protected("shop_web");
+	assert_true(warned("keeps labels that its file lacks") && !warned(LOSES));
+	stack_deploy("ci", "web", OFF ",'" STANDBY_LABEL "':'off'");
+	assert_false(labels_protect_volumes(labels_of("shop_web")));
+	stack_deploy("ci", "web", "");
+	assert_false(labels_mention_protection(labels_of("shop_web")) || warned("keeps labels"));
+}
+
+static void only_an_edit_removes_a_label_from_a_service_of_dockers_client(void **state)
+{
+	struct service_spec *spec = spec_of("web", FROM_FILE, RELEASE(1));
+
+	web_deploy(ADMIN, FROM_FILE "," ALL, RELEASE(1));
+	web_send(spec, false);
+	assert_protected("shop_web");
+	assert_done(web_ask(ADMIN, (struct control_request){.service = spec, .force = true}));
+	assert_false(labels_mention_protection(labels_of("shop_web")));
+	table_free(&service_spec_table, spec);
+}
+
+static void a_deployment_that_makes_a_cache_drops_the_labels(void **state)
+{
+	stack_deploy(ADMIN, "web", ALL);
+	stack_deploy(ADMIN, "web", "'" STICKY_LABEL "':'false'");
+	assert_true(!labels_mention_protection(labels_of("shop_web")) && warned(LOSES));
+}
+
+static void a_token_without_exec_deploys_and_keeps_the_command(void **state)
+{
+	(void)token_put("ops", ACCESS_DEPLOY, "exec");
+	stack_deploy("ops", "web", "'" BACKUP_COMMAND_LABEL "':'dump'");
+	stack_deploy("ci", "web", "");
+	assert_true(label_is(labels_of("shop_web"), BACKUP_COMMAND_LABEL, "dump"));
 }
 
 /* ---- Warnings ---- */
@@ -347,7 +391,7 @@ static void a_rename_warns_only_if_the_volume_stays_in_use_with_less(void **stat
 	stack_deploy(ADMIN, "db", ALL);
 	assert_false(warned(LOSES));
 	stack_deploy(ADMIN, "worker", STICKY);
-	assert_int_equal(warned("service shop_worker " LOSES), 2);
+	assert_int_equal(warned("service shop_worker " LOSES), 3);
 	stack_deploy(ADMIN, "worker", ALL);
 	stack_deploy(ADMIN, NULL, NULL);
 	assert_false(warned(LOSES));
@@ -390,7 +434,8 @@ static size_t plan_warned(const char *name, const char *labels, const char *remo
 static void a_plan_has_the_warnings(void **state)
 {
 	web_deploy(ADMIN, DAILY, RELEASE(1));
-	assert_int_equal(plan_warned("web", STICKY, NULL), 1);
+	assert_int_equal(plan_warned("web", STICKY, NULL), 0); /* it keeps the label */
+	assert_int_equal(plan_warned("web", OFF, NULL), 1);
 	assert_int_equal(plan_warned("db", STICKY, "shop_web"), 1);
 	assert_int_equal(plan_warned("db", DAILY, "shop_web"), 0);
 }
@@ -504,7 +549,7 @@ static void backups_that_a_token_turns_on_wait_for_the_search_of_snapshots(void 
 	assert_done(snapshots_found(false, service_of("shop_web")->spec_version));
 	assert_false(web_is_delayed());
 
-	web_deploy("ci", STICKY, RELEASE(1));
+	web_deploy("ci", OFF, RELEASE(1));
 	web_deploy("ci", KEEP("1"), RELEASE(1));
 	assert_done(snapshots_found(true, service_of("shop_web")->spec_version));
 	assert_int_equal(snapshots_found(false, service_of("shop_web")->spec_version), -ESTALE);
@@ -512,11 +557,23 @@ static void backups_that_a_token_turns_on_wait_for_the_search_of_snapshots(void 
 	assert_true(web_is_delayed() && status_shows("has earlier snapshots"));
 }
 
+static void a_token_cannot_shorten_the_retention_of_default_backups_at_once(void **state)
+{
+	web_deploy("ci", "", RELEASE(1));
+	assert_true(web_is_delayed()); /* a removed service may have left snapshots */
+	assert_done(snapshots_found(false, service_of("shop_web")->spec_version));
+	assert_false(web_is_delayed());
+	web_deploy("ci", "'" BACKUP_KEEP_LABEL "':'1'", RELEASE(1));
+	assert_true(web_is_delayed() && status_shows("with the schedule \"@daily\""));
+	hours_pass(LIMIT_RETENTION_DELAY_H + 1);
+	assert_false(web_is_delayed());
+}
+
 static void a_rollback_that_turns_on_backups_waits_too(void **state)
 {
 	web_deploy(ADMIN, KEEP("1"), RELEASE(1));
 	web_deploy(ADMIN, KEEP("10"), RELEASE(2));
-	web_deploy(ADMIN, STICKY, RELEASE(3));
+	web_deploy(ADMIN, OFF, RELEASE(3));
 	assert_done(web_ask(ADMIN, (struct control_request){.to_version = 1}));
 	assert_true(label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "1") && web_is_delayed());
 }
@@ -524,11 +581,11 @@ static void a_rollback_that_turns_on_backups_waits_too(void **state)
 static void an_older_manager_causes_a_warning_but_no_refusal(void **state)
 {
 	level_set(FEATURE_KEEP_DELAY - 1);
-	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
-	web_deploy("ci", KEEP("5"), RELEASE(2));
+	web_deploy(ADMIN, STICKY "," KEEP("10"), RELEASE(1));
+	web_deploy("ci", STICKY "," KEEP("5"), RELEASE(2));
 	assert_true(web_is_delayed() && warned("older version"));
 	level_set(FEATURE_LEVEL);
-	web_deploy("ci", KEEP("1"), RELEASE(2));
+	web_deploy("ci", STICKY "," KEEP("1"), RELEASE(2));
 	assert_false(warned("older version"));
 	assert_int_equal(store_cluster(store)->feature_level, FEATURE_KEEP_DELAY);
 }
@@ -552,6 +609,10 @@ int main(void)
 		CASE(a_recreated_service_gets_the_labels_that_its_volume_last_had),
 		CASE(only_one_user_of_a_volume_inherits_the_labels),
 		CASE(a_user_that_is_not_sticky_does_not_inherit_the_labels),
+		CASE(a_deployment_keeps_the_labels_that_its_file_lacks),
+		CASE(only_an_edit_removes_a_label_from_a_service_of_dockers_client),
+		CASE(a_deployment_that_makes_a_cache_drops_the_labels),
+		CASE(a_token_without_exec_deploys_and_keeps_the_command),
 		CASE(an_update_warns_about_each_weaker_label),
 		CASE(a_rename_warns_only_if_the_volume_stays_in_use_with_less),
 		CASE(a_rename_in_two_requests_warns),
@@ -561,6 +622,7 @@ int main(void)
 		CASE(a_rollback_or_an_admins_value_ends_the_delay),
 		CASE(an_admins_commit_is_delayed),
 		CASE(backups_that_a_token_turns_on_wait_for_the_search_of_snapshots),
+		CASE(a_token_cannot_shorten_the_retention_of_default_backups_at_once),
 		CASE(a_rollback_that_turns_on_backups_waits_too),
 		CASE(an_older_manager_causes_a_warning_but_no_refusal),
 	};

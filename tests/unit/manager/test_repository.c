@@ -82,7 +82,8 @@ static int setup(void **state)
 				"{\"Name\":\"db\",\"Labels\":{\"" STICKY_LABEL "\":\"true\","
 				"\"" BACKUP_LABEL "\":\"@daily\",\"" BACKUP_KEEP_LABEL "\":\"2\"},"
 				"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"x\",\"Mounts\":"
-				"[{\"Type\":\"volume\",\"Source\":\"data\",\"Target\":\"/m\"}]}},"
+				"[{\"Type\":\"volume\",\"Source\":\"data{{.Task.Slot}}\","
+				"\"Target\":\"/m\"}]}},"
 				"\"Mode\":{\"Replicated\":{\"Replicas\":2}}}",
 				&db),
 			 0);
@@ -241,9 +242,10 @@ static void label_remove(const char *name)
 	object_put(&svc->o);
 }
 
-static void a_schedule_has_a_default_retention_and_manual_backups_have_none(void **state)
+static void backups_have_a_default_retention_unless_they_are_off(void **state)
 {
 	struct retention keep;
+	struct service *svc;
 
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
 	label_remove(BACKUP_KEEP_LABEL);
@@ -251,6 +253,10 @@ static void a_schedule_has_a_default_retention_and_manual_backups_have_none(void
 	assert_true(maintenance_retention(store_service(store, db), &keep));
 	assert_true(keep.last == 3 && keep.daily == 7 && keep.weekly == 4 && keep.monthly == 6);
 	label_remove(BACKUP_LABEL);
+	assert_true(maintenance_retention(store_service(store, db), &keep));
+	svc = object_clone(&store_service(store, db)->o);
+	strmap_set(&svc->spec.labels, BACKUP_LABEL, "off");
+	object_put(&svc->o);
 	assert_false(maintenance_retention(store_service(store, db), &keep));
 }
 
@@ -271,7 +277,7 @@ static void a_result_is_no_write_of_a_client_and_needs_its_repository(void **sta
 		.id = TEXT(id_), .swarm = TEXT(swarm_), .service = TEXT("db"), .slot = (slot_) \
 	}
 
-static void a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms(void **state)
+static void a_rebuild_holds_unplaced_slots_and_ignores_other_swarms(void **state)
 {
 	struct restic_snapshot saved[] = {SAVED("old", "cluster", 1), SAVED("new", "cluster", 1),
 					  SAVED("foreign", "other", 1), SAVED("more", "other", 2)};
@@ -283,7 +289,8 @@ static void a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms(void **sta
 	assert_non_null(sticky_node(store_service(store, db)->sticky, 1));
 	assert_string_equal(store_repository(store)->repository.location, "moved");
 	rebuild_describe(store, &list, true, &report);
-	assert_int_equal(report.slots.n, 1);
+	assert_int_equal(report.slots.n, 2);
+	assert_null(report.slots.v[1].snapshot);
 	assert_string_equal(report.slots.v[0].snapshot->id, "new");
 	table_done(&rebuild_report_table, &report);
 	strs_done(&access.origins);
@@ -300,9 +307,9 @@ int main(void)
 		CASE(the_code_of_a_lock_survives_a_correction_of_the_clock),
 		CASE(runs_that_are_dated_in_the_future_are_repeated_at_once),
 		CASE(retention_spares_other_series_and_the_latest_recorded_snapshot),
-		CASE(a_schedule_has_a_default_retention_and_manual_backups_have_none),
+		CASE(backups_have_a_default_retention_unless_they_are_off),
 		CASE(a_result_is_no_write_of_a_client_and_needs_its_repository),
-		CASE(a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms),
+		CASE(a_rebuild_holds_unplaced_slots_and_ignores_other_swarms),
 	};
 
 	return RUN_TESTS(tests);

@@ -22,7 +22,6 @@ static void labels_set(const char *const *pairs)
 	strmap_done(&labels);
 	for (; *pairs; pairs += 2)
 		strmap_set(&labels, pairs[0], pairs[1]);
-	labels_imply_sticky(&labels);
 }
 
 /* `why` is a part of the expected error, or NULL. */
@@ -33,10 +32,8 @@ static void check(const char *const *pairs, const char *why)
 
 	labels_set(pairs);
 	rc = labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e);
-	if (rc == 0 && strmap_get(&labels, BACKUP_LABEL))
+	if (rc == 0)
 		rc = backup_labels_check(&labels, &e);
-	if (rc == 0 && strmap_get(&labels, STANDBY_LABEL))
-		rc = standby_labels_check(&labels, &e);
 	if (why ? rc == 0 || !strstr(e.msg, why) : rc < 0)
 		fail_msg("expected \"%s\", got \"%s\"", why ? why : "", e.msg);
 }
@@ -66,12 +63,11 @@ static void invalid_labels_are_refused(void **state)
 	check(LABELS(DAILY, BACKUP_ZONE_LABEL, "Mars/Olympus"), "unknown time zone");
 	check(LABELS(DAILY, BACKUP_KEEP_LABEL, "all"), "\"all\" is not a retention");
 	check(LABELS(DAILY, "shoal.backup.kepp", "3"), "unknown label shoal.backup.kepp");
-	check(LABELS(BACKUP_KEEP_LABEL, "3"), "without the label shoal.backup");
-	check(LABELS(STANDBY_FAILOVER_LABEL, "auto"), "without the label shoal.standby");
+	check(LABELS(BACKUP_KEEP_LABEL, "3", VERIFY_LABEL, "@daily"), NULL);
+	check(LABELS(BACKUP_KEEP_LABEL, "all"), "is not a retention");
+	check(LABELS(VERIFY_LABEL, "off"), "label shoal.backup.verify: invalid schedule");
+	check(LABELS(BACKUP_LABEL, "off", STANDBY_LABEL, "off"), NULL);
 	check(LABELS(STANDBY_LABEL, "999ms"), STANDBY_LABEL);
-	check(LABELS(STANDBY_LABEL, "1m", STICKY_LABEL, "prefer"),
-	      "it needs " STICKY_LABEL "=true");
-	check(LABELS(DAILY, STICKY_LABEL, "false"), "it needs " STICKY_LABEL "=true");
 }
 
 static void the_command_and_the_pause_are_limited(void **state)
@@ -91,22 +87,39 @@ static void the_command_and_the_pause_are_limited(void **state)
 static void the_schedule_follows_its_time_zone(void **state)
 {
 	labels_set(LABELS(BACKUP_LABEL, "0 3 * * *"));
-	assert_int_equal(backup_next_ns(&labels, MIDNIGHT * NS_PER_SEC),
+	assert_int_equal(backup_next_ns(&labels, "db", 1, MIDNIGHT * NS_PER_SEC),
 			 (MIDNIGHT + 3 * 3600) * NS_PER_SEC);
 	labels_set(LABELS(BACKUP_LABEL, "0 3 * * *", BACKUP_ZONE_LABEL, "Europe/Berlin"));
-	assert_int_equal(backup_next_ns(&labels, MIDNIGHT * NS_PER_SEC),
+	assert_int_equal(backup_next_ns(&labels, "db", 1, MIDNIGHT * NS_PER_SEC),
 			 (MIDNIGHT + 2 * 3600) * NS_PER_SEC);
+	labels_set(LABELS(BACKUP_LABEL, "off"));
+	assert_int_equal(backup_next_ns(&labels, "db", 1, 0), INT64_MAX);
+}
+
+static void default_backups_are_daily_and_spread_over_the_night(void **state)
+{
+	const int64_t start = MIDNIGHT * NS_PER_SEC - 1, hour = 3600 * NS_PER_SEC;
+	unsigned in_hour[LIMIT_BACKUP_NIGHT_H] = {0};
+	int64_t at = 0;
+
 	labels_set(LABELS("note", "none"));
-	assert_int_equal(backup_next_ns(&labels, 0), INT64_MAX);
-	assert_null(strmap_get(&labels, STICKY_LABEL));
+	for (uint64_t slot = 1; slot <= 600; slot++) {
+		at = backup_next_ns(&labels, "db", slot, start);
+		assert_true(at - start <= LIMIT_BACKUP_NIGHT_H * hour);
+		assert_int_equal(backup_next_ns(&labels, "db", slot, at), at + 24 * hour);
+		in_hour[(at - start) / hour]++;
+	}
+	for (size_t i = 0; i < ARRAY_LEN(in_hour); i++)
+		assert_in_range(in_hour[i], 60, 140);
+	labels_set(LABELS(BACKUP_ZONE_LABEL, "America/New_York"));
+	assert_int_equal(backup_next_ns(&labels, "db", 600, start), at + 5 * hour);
 }
 
 static void a_copy_is_outdated_after_several_intervals(void **state)
 {
-	labels_set(LABELS(STANDBY_LABEL, "1s"));
-	assert_int_equal(standby_max_age_ns(&labels), LIMIT_STANDBY_AGE_S * NS_PER_SEC);
-	labels_set(LABELS(STANDBY_LABEL, "1h"));
-	assert_int_equal(standby_max_age_ns(&labels), LIMIT_STANDBY_INTERVALS * 3600 * NS_PER_SEC);
+	assert_int_equal(standby_max_age_ns(NS_PER_SEC), LIMIT_STANDBY_AGE_S * NS_PER_SEC);
+	assert_int_equal(standby_max_age_ns(3600 * NS_PER_SEC),
+			 LIMIT_STANDBY_INTERVALS * 3600 * NS_PER_SEC);
 }
 
 int main(void)
@@ -116,6 +129,7 @@ int main(void)
 		TEST(invalid_labels_are_refused),
 		TEST(the_command_and_the_pause_are_limited),
 		TEST(the_schedule_follows_its_time_zone),
+		TEST(default_backups_are_daily_and_spread_over_the_night),
 		TEST(a_copy_is_outdated_after_several_intervals),
 	};
 

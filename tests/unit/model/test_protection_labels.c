@@ -35,7 +35,9 @@ static const struct {
 	const char *kept; /* NULL if `to` is not weaker */
 } cases[] = {
 	{"", "backup:@daily", NULL},
-	{"snapshot.max-pause:1m", "", NULL},
+	{"backup:@weekly", "", NULL},
+	{"backup:off;backup.keep:9;standby:off", "", NULL},
+	{"backup:off;snapshot.max-pause:1m", "backup:off", NULL},
 	{"backup:@daily", "backup:0 3 * * *;backup.timezone:UTC", NULL},
 	{"backup:@daily", "backup:@hourly", NULL},
 	{"backup:@daily;backup.keep:5", "backup:@daily;backup.keep:last=5", NULL},
@@ -44,8 +46,14 @@ static const struct {
 	{"backup:@daily;backup.command:a", "backup:@daily;backup.command:b", NULL},
 	{"standby:1m", "standby:60s;standby.failover:auto", NULL},
 
-	{"backup:@daily;backup.keep:2;backup.timezone:UTC;backup.command:a", "",
-	 "backup:@daily;backup.keep:2;backup.timezone:UTC;backup.command:a"},
+	{"backup:@hourly;backup.keep:9;backup.timezone:UTC;backup.command:a", "",
+	 "backup:@hourly;backup.keep:9;backup.timezone:UTC;backup.command:a"},
+	{"", "backup:off;standby:off", ""},
+	{"", "backup:@weekly", ""},
+	{"backup:0 14 * * *", "", "backup:0 14 * * *"},
+	{"backup.keep:9", "backup.keep:1", "backup.keep:9"},
+	{"snapshot.max-pause:1m", "", "snapshot.max-pause:1m"},
+	{"standby.failover:auto", "", "standby.failover:auto"},
 	{"backup:@hourly", "backup:@daily;backup.timezone:UTC;backup.keep:daily=900",
 	 "backup:@hourly;backup.keep:last=3,daily=900,weekly=4,monthly=6"},
 	{"backup:@daily;backup.verify:@weekly", "backup:@daily;backup.verify:@daily", NULL},
@@ -100,11 +108,33 @@ static void any_merged_labels_are_valid_and_not_weaker(void **state)
 		struct err e = ERR_INIT;
 
 		labels_protection_keep(&from, &to);
-		labels_imply_sticky(&to);
 		assert_false(labels_are_weaker(&from, &to));
 		assert_ok(labels_check(&to, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e), &e);
-		if (strmap_get(&to, BACKUP_LABEL))
-			assert_ok(backup_labels_check(&to, &e), &e);
+		assert_ok(backup_labels_check(&to, &e), &e);
+	}
+}
+
+static void only_omitted_labels_whose_absence_is_weaker_are_kept(void **state)
+{
+	static const char *const rows[][3] = {
+		{"backup:@hourly;backup.timezone:UTC", "", "backup:@hourly;backup.timezone:UTC"},
+		{"backup:@hourly;backup.keep:99", "backup:@weekly",
+		 "backup:@weekly;backup.keep:99"},
+		{"backup:@weekly;backup.keep:99", "", "backup:@weekly;backup.keep:99"},
+		{"backup:@weekly;backup.keep:1", "", ""},
+		{"backup:off;standby:off", "", ""},
+		{"backup:@hourly;backup.command:a", "backup:off", "backup:off"},
+		{"standby:1m;standby.failover:auto", "", "standby:1m;standby.failover:auto"},
+		{"standby:1m;standby.failover:auto", "standby:off", "standby:off"}};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		CLEANUP(strmap_done) struct strmap from = labels_parse(rows[i][0]);
+		CLEANUP(strmap_done) struct strmap to = labels_parse(rows[i][1]);
+		CLEANUP(strmap_done) struct strmap kept = labels_parse(rows[i][2]);
+
+		labels_omitted_keep(&from, &to);
+		if (!labels_equal(&to, &kept))
+			fail_msg("wrong result from \"%s\" to \"%s\"", rows[i][0], rows[i][1]);
 	}
 }
 
@@ -121,6 +151,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(weaker_labels_are_found_and_replaced),
 		cmocka_unit_test(any_merged_labels_are_valid_and_not_weaker),
+		cmocka_unit_test(only_omitted_labels_whose_absence_is_weaker_are_kept),
 		cmocka_unit_test(every_label_of_backups_and_standbys_has_an_order),
 	};
 
