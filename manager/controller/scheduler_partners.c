@@ -4,6 +4,8 @@
  * A slot that has yet to use a binding of its own goes where its partners are
  * (manager/rules/slot_group.h), or where a removed service of its stack has left its volumes.
  */
+#include <inttypes.h>
+
 #include "base/str.h"
 #include "manager/controller/scheduler_impl.h"
 #include "manager/controller/slot_fit.h"
@@ -100,6 +102,38 @@ static void own_volumes_claim(struct claim *c, const struct slot_set *partners)
 	free(own.p);
 }
 
+/* Returns whether the constraints of both services allow some node. */
+static bool services_can_meet(const struct store *s, const struct service *a, const struct service *b)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
+		if (scheduler_allows(&a->spec.task, n) && scheduler_allows(&b->spec.task, n))
+			return true;
+	return false;
+}
+
+/* Says why the slot must wait if a writer of its volumes is on a node that it may not use. */
+static void excluded_writer_explain(const struct controller_step *step,
+				    const struct slot_set *partners, struct buf *why)
+{
+	const struct service *svc = partners->v[0].svc;
+
+	for (const struct slot_ref *r = partners->v + 1; r < partners->v + partners->n; r++) {
+		const struct node *n = store_node(step->store, str_or_empty(slot_node_now(step, r)));
+
+		if (!n || r->svc == svc || scheduler_allows(&svc->spec.task, n) ||
+		    !slot_writes_for(*r, partners->v[0]) || !services_can_meet(step->store, svc, r->svc))
+			continue;
+		(void)buf_addf(why,
+			       "it shares a volume with %s.%" PRIu64 " on node %.64s, which its "
+			       "constraints exclude; `shoal service move` takes that slot elsewhere",
+			       r->svc->spec.name, r->slot, node_id_name(step->store, n->o.id));
+		return;
+	}
+}
+
 const char *slot_node_claim(const struct controller_step *step, const struct slot_set *partners,
 			    struct buf *why)
 {
@@ -116,6 +150,8 @@ const char *slot_node_claim(const struct controller_step *step, const struct slo
 	for (size_t i = 1; !c.node && i < partners->n; i++)
 		if (service_data_mount(partners->v[i].svc))
 			claim_add(&c, slot_node_now(step, &partners->v[i]));
+	if (!c.node && !inherited)
+		excluded_writer_explain(step, partners, why);
 	if (!c.node)
 		return NULL;
 	if (inherited && !str_same(inherited, c.node))

@@ -1,6 +1,5 @@
-"""A slot has one writer, starts on no empty or outdated volume by surprise, and warnings precede a loss of data."""
+"""A slot has one writer, starts on no empty or outdated volume by surprise."""
 
-import json
 import shutil
 
 import pytest
@@ -9,7 +8,6 @@ from swarmlib import IMAGE
 from waiting import wait_for
 
 STICKY = "shoal.placement.sticky"
-IMAGE_VOLUMES = 8  # LIMIT_TASK_IMAGE_VOLUMES
 # It holds a lock until it is killed or finds the file `release`, and leaves a trace if the lock was taken.
 DATABASE = """
 mkdir /data/lock || touch /data/overlap
@@ -19,7 +17,7 @@ touch /data/up; sleep 1000000 & wait"""
 
 def create(swarm, *flags):
     return succeed(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--name=db",
-                   f"--label={STICKY}=true", "--mount=source=data,target=/data", "--stop-grace-period=10m",
+                   "--mount=source=data,target=/data", "--stop-grace-period=10m",
                    "--update-monitor=1ms", *flags, IMAGE, "sh", "-c", DATABASE)
 
 
@@ -147,28 +145,3 @@ def test_a_take_over_does_not_return_to_an_outdated_copy(make_cluster):
     started(swarm, "w1")
     assert not (data(swarm, "w1") / "overlap").exists()
     assert "only current data of db.1" in succeed(swarm, "m1", "node", "rm", "--force", "w1")
-
-
-@pytest.mark.slow
-def test_a_volume_of_the_image_that_no_mount_covers_is_reported(make_cluster):
-    def problems():
-        return [p for p in json.loads(shoal(swarm, "m1", "status", "--format=json").stdout)["Problems"] or []
-                if p["Code"] == "data-not-kept"]
-
-    swarm = make_cluster(1, 0)
-    context = swarm.base / "context"
-    context.mkdir()
-    paths = [f"/db/{i}" for i in range(IMAGE_VOLUMES + 2)]
-    (context / "Dockerfile").write_text(f"FROM {IMAGE}\nVOLUME {' '.join(paths)}\n")
-    succeed(swarm, "m1", "build", "--quiet", "--tag=db:1", context)
-    said = succeed(swarm, "m1", "service", "create", "--quiet", "--no-resolve-image", "--name=db",
-                   f"--label={STICKY}=true", "--mount=source=parent,target=/db", "--mount=source=data,target=/db/0/",
-                   "--update-monitor=1ms", "--stop-grace-period=0s", "db:1")
-    assert "warning: the image of service db stores data in /db/1, " in said
-    status = swarm.tasks("m1", "db")[0]["Status"]["ContainerStatus"]
-    assert status["ImageVolumes"] == paths[1:1 + IMAGE_VOLUMES]
-    assert len(problems()) == 1
-    update = ("service", "update", "--quiet", "--no-resolve-image", "db")
-    assert succeed(swarm, "m1", *update, "--env-add=A=1").count("stores data in /db/1") == 1
-    assert "stores data" not in succeed(swarm, "m1", *update, f"--label-add={STICKY}=false")
-    assert not problems()

@@ -1,4 +1,4 @@
-"""What moves when a node or a manager seems lost: nothing for a manager's own stall, and volumes only late or never."""
+"""What moves when a node or a manager seems lost: nothing for a manager's own stall, and no task with data."""
 
 import time
 
@@ -81,25 +81,26 @@ def test_the_tasks_of_many_lost_nodes_are_replaced_one_node_at_a_time(make_clust
 
 
 @pytest.mark.slow
-def test_a_task_with_a_volume_moves_later_than_a_stateless_one(make_cluster):
-    swarm = make_cluster(1, 3)
-    for node in ("m1", "w2", "w3"):
+def test_a_task_with_a_volume_waits_while_a_cache_and_a_stateless_task_move(make_cluster):
+    swarm = make_cluster(1, 2)
+    swarm.fast_heartbeats("m1")
+    for node in ("m1", "w2"):
         succeed(swarm, "m1", "node", "update", "--availability", "pause", node)
-    assert f"Add the label {STICKY}=true" in create(swarm, "db", *VOLUME)
-    assert STICKY not in create(swarm, "web")
-    assert node_of(swarm, "db") == node_of(swarm, "web") == "w1"
+    assert STICKY not in create(swarm, "db", *VOLUME)
+    create(swarm, "cache", "--mount", "source=cache,target=/data", "--label", f"{STICKY}=false")
+    create(swarm, "web")
+    assert node_of(swarm, "db") == node_of(swarm, "cache") == node_of(swarm, "web") == "w1"
     succeed(swarm, "m1", "node", "update", "--availability", "active", "w2")
-    begin = time.monotonic()
     swarm.tool("partition", "w1")
-    wait_for("the stateless task has moved", lambda: running(swarm, "w2"))
-    assert "0/1" in succeed(swarm, "m1", "service", "ls", "--filter", "name=db") or time.monotonic() - begin >= 15
-    wait_for("both have moved", lambda: len(running(swarm, "w2")) == 2, 60)
-    assert time.monotonic() - begin >= 15
+    wait_for("the tasks without data have moved", lambda: len(running(swarm, "w2")) == 2, 60)
+    wait_for("the database says why it waits", lambda: "shoal service bind db.1 NODE" in succeed(
+        swarm, "m1", "service", "ps", "--no-trunc", "db"), 60)
+    assert len(running(swarm, "w2")) == 2
 
 
 def test_a_sticky_task_waits_for_its_node_until_it_is_released(make_cluster):
     swarm = make_cluster(1, 1)
-    assert STICKY not in create(swarm, "db", *VOLUME, "--label", f"{STICKY}=true")
+    assert STICKY not in create(swarm, "db", *VOLUME)
     home = node_of(swarm, "db")
     assert swarm.get("m1", "/services/db")["StickyPlacement"] == {"Slots": [{"Slot": 1, "NodeID": swarm.node_id(home)}]}
     assert "cannot be rebalanced" in shoal(swarm, "m1", "service", "rebalance", "db").stdout

@@ -470,9 +470,15 @@ static void a_slot_with_several_copies_waits_until_one_is_chosen(void **state)
 static void a_copy_belongs_to_one_slot(void **state)
 {
 	struct controllers *c = nodes();
+	struct service *s;
 
 	volumes_report(c, "n3", "data", 1);
-	create(c, DB, 2, STICKY, DATA);
+	create(c, DB, 0, STICKY, DATA);
+	s = object_clone(&db(c)->o);
+	s->spec.task.placement = xcalloc(1, sizeof(struct placement));
+	s->spec.task.placement->max_replicas = 1;
+	*s->spec.mode.replicated->replicas = 2;
+	service_change(c, s);
 	controllers_pass(c, MINUTE);
 	assert_int_equal(!strcmp(node_of(c, DB, 1), "n3") + !strcmp(node_of(c, DB, 2), "n3"), 1);
 	volumes_report(c, node_of(c, DB, 1), "data", 1);
@@ -584,7 +590,7 @@ static void a_binding_keeps_its_node_from_a_service_that_avoids_it(void **state)
 
 /* ---- Warnings ---- */
 
-static void a_deployment_warns_about_each_mount_that_loses_data(void **state)
+static void mounts_with_data_need_no_label_and_cause_no_warning(void **state)
 {
 	static const char mounts[] = DATA
 		",{\"Type\":\"bind\",\"Source\":\"/srv/db\",\"Target\":\"/a\"}"
@@ -593,25 +599,15 @@ static void a_deployment_warns_about_each_mount_that_loses_data(void **state)
 		",{\"Type\":\"bind\",\"Source\":\"/var/run/docker.sock\",\"Target\":\"/d\"}"
 		",{\"Type\":\"tmpfs\",\"Target\":\"/e\"}";
 	struct controllers *c = nodes();
-	struct service *s;
 
-	create(c, "moves", 0, "", mounts);
-	assert_int_equal(n_warnings, 3);
-	create(c, "stays", 0, STICKY, mounts);
-	assert_int_equal(n_warnings, 1);
-	assert_non_null(strstr(warning, "anonymous volume at /b"));
-	create(c, "cache", 0, "\"" STICKY_LABEL "\":\"false\"", mounts);
+	create(c, "plain", 1, "", mounts);
 	assert_int_equal(n_warnings, 0);
-	volumes_report(c, "n3", "data", 1);
-	s = object_clone(store_named(c->store, KIND_SERVICE, "stays"));
-	service_constrain(s, "node.id != n3");
-	assert_ok(ask(c, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
-						  .id = s->o.id,
-						  .version = s->o.version.index,
-						  .service = &s->spec}),
-		  &last);
-	assert_int_equal(n_warnings, 2); /* the only copy is on an excluded node */
-	object_free(&s->o);
+	create(c, "cache", 1, "\"" STICKY_LABEL "\":\"false\"", mounts);
+	assert_int_equal(n_warnings, 0);
+	controllers_pass(c, MINUTE);
+	assert_non_null(
+		((const struct service *)store_named(c->store, KIND_SERVICE, "plain"))->sticky);
+	assert_null(((const struct service *)store_named(c->store, KIND_SERVICE, "cache"))->sticky);
 	controllers_free(c);
 }
 
@@ -702,7 +698,7 @@ int main(void)
 		TEST(a_restored_binding_needs_all_reports_and_a_single_copy),
 		TEST(a_task_that_survives_a_take_over_confirms_its_binding),
 		TEST(a_binding_keeps_its_node_from_a_service_that_avoids_it),
-		TEST(a_deployment_warns_about_each_mount_that_loses_data),
+		TEST(mounts_with_data_need_no_label_and_cause_no_warning),
 		TEST(leaving_the_only_copy_causes_a_warning),
 		TEST(a_drain_names_a_limited_number_of_tasks),
 		TEST(the_order_of_a_drain_lasts_until_the_availability_changes),

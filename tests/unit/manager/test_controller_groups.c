@@ -41,8 +41,13 @@ static void slots_with_the_same_number_pair_up(void **state)
 	struct service *s;
 
 	swarm_start(NULL);
+	s = db_edit();
+	s->spec.task.placement = xcalloc(1, sizeof(struct placement));
+	s->spec.task.placement->max_replicas = 1;
+	service_change(c, s);
 	service_scale(c, db()->o.id, 3);
 	s = worker_describe("exporter", 3, NULL);
+	s->spec.task.placement = table_dup(&placement_table, db()->spec.task.placement);
 	service_create(s);
 	work();
 	for (uint64_t slot = 1; slot <= 3; slot++)
@@ -541,8 +546,7 @@ static void another_copy_is_a_problem(void **state)
 	struct service *s;
 
 	swarm_start(NULL);
-	s = worker_describe("side", 1, NULL);
-	strmap_remove(&s->spec.labels, STICKY_LABEL);
+	s = worker_describe("side", 1, LABELS(STICKY_LABEL, "prefer"));
 	service_constrain(s, "node.hostname==n3");
 	service_create(s);
 	work();
@@ -574,8 +578,7 @@ static void a_restore_in_place_returns_the_other_user_to_its_node(void **state)
 	repository_add(c);
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	node_availability(c, "n3", AVAILABILITY_PAUSE);
-	s = worker_describe("side", 1, NULL);
-	strmap_remove(&s->spec.labels, STICKY_LABEL);
+	s = worker_describe("side", 1, LABELS(STICKY_LABEL, "false"));
 	service_create(s);
 	work();
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);
@@ -593,8 +596,7 @@ static void a_recovery_stops_and_starts_the_other_users_on_its_target(void **sta
 		struct service *s;
 
 		swarm_start(MANUAL);
-		s = worker_describe("side", 1, NULL);
-		strmap_remove(&s->spec.labels, STICKY_LABEL);
+		s = worker_describe("side", 1, LABELS(STICKY_LABEL, "false"));
 		service_constrain(s, "node.hostname==n2");
 		if (global) {
 			table_done(&service_mode_table, &s->spec.mode);

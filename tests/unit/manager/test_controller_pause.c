@@ -34,8 +34,10 @@ static void flaky_submit(const char *name, unsigned n)
 	assert_update(name, PAUSED);
 }
 
+/* The label lets the task change nodes, as with a volume on a network file system. */
 static struct service *with_volume(struct service *s, const char *source)
 {
+	strmap_set(&s->spec.labels, STICKY_LABEL, "false");
 	*LIST_ADD(&s->spec.task.container->mounts) = (struct mount){
 		.type = xstrdup("volume"), .source = xstrdup(source), .target = xstrdup("/data")};
 	return s;

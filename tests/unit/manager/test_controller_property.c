@@ -238,12 +238,13 @@ static void resume(struct controllers *c)
 	}
 }
 
-/* Scales the service to one replica, and removes its labels to disable autoscaling. */
+/* Scales the service to one replica, and replaces its labels to disable autoscaling and bindings. */
 static void scale_back(struct controllers *c, const char *id)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, id);
 
 	strmap_done(&s->spec.labels);
+	strmap_set(&s->spec.labels, STICKY_LABEL, "false");
 	*s->spec.mode.replicated->replicas = 1;
 	service_change(c, s);
 }

@@ -129,10 +129,14 @@ static void a_renamed_service_finds_its_bind_mount(void **state)
 	}
 }
 
-static void a_volume_of_another_stack_causes_a_warning(void **state)
+static void a_volume_of_a_stack_that_another_service_mounts_causes_a_warning(void **state)
 {
+	struct service *s;
+
 	swarm_start(NULL);
-	service_create(service_describe("other", 1, "data", LABELS(LABEL_STACK, "blog")));
+	s = service_describe("other", 1, "data", NULL);
+	strmap_remove(&s->spec.labels, LABEL_STACK);
+	service_create(s);
 	assert_says(warned, "that service db writes to on node n1, but they are not in one stack");
 	service_create(worker_describe("worker", 1, NULL));
 	assert_string_equal(warned, "");
@@ -273,7 +277,7 @@ int main(void)
 		SWARM_TEST(services_of_one_file_share_even_if_they_are_alike),
 		SWARM_TEST(a_renamed_service_waits_for_a_node_that_was_removed),
 		SWARM_TEST(a_renamed_service_finds_its_bind_mount),
-		SWARM_TEST(a_volume_of_another_stack_causes_a_warning),
+		SWARM_TEST(a_volume_of_a_stack_that_another_service_mounts_causes_a_warning),
 		SWARM_TEST(a_renamed_service_inherits_the_standby_copy),
 		SWARM_TEST(the_old_name_does_not_return_to_the_volume_from_before_a_failover),
 		SWARM_TEST(a_removed_service_keeps_its_copy_for_a_new_name_until_the_limit),

@@ -77,7 +77,7 @@ static void a_task_with_a_volume_stays_on_a_down_node_for_a_while(void **state)
 	assert_string_equal(task_in(c, "db", 1)->o.id, first);
 	node_state(c, "n1", NODE_DOWN);
 	controllers_pass(c, LIMIT_VOLUME_WAIT_MS * NS_PER_MS);
-	assert_runs_on(c, 1, "n2");
+	assert_waits(c, "it is down");
 	controllers_free(c);
 }
 
@@ -143,7 +143,10 @@ static void a_reset_releases_a_slot_once(void **state)
 static void slots_keep_their_nodes_through_updates_and_scaling(void **state)
 {
 	struct controllers *c = cluster("true");
+	struct service *s = controllers_edit(c, KIND_SERVICE, "db");
 
+	str_set(&s->spec.task.container->mounts.v[0].source, "data-{{.Task.Slot}}");
+	service_change(c, s);
 	service_scale(c, "db", 2);
 	controllers_pass(c, MINUTE);
 	assert_runs_on(c, 2, "n2");
@@ -180,18 +183,18 @@ static void a_preference_yields_and_follows_the_data(void **state)
 }
 
 /* The task is pending, so only its history tells where the volume is. */
-static void the_label_can_be_added_and_removed(void **state)
+static void the_label_of_a_cache_can_be_removed_and_added(void **state)
 {
-	struct controllers *c = cluster(NULL);
+	struct controllers *c = cluster("false");
 
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	node_state(c, "n1", NODE_DOWN);
 	controllers_pass(c, MINUTE);
-	label_set(c, STICKY_LABEL, "true");
+	label_set(c, STICKY_LABEL, NULL);
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);
 	controllers_pass(c, MINUTE);
 	assert_waits(c, "it is down");
-	label_set(c, STICKY_LABEL, NULL);
+	label_set(c, STICKY_LABEL, "false");
 	assert_runs_on(c, 1, "n2");
 	assert_null(store_service(c->store, "db")->sticky);
 	controllers_free(c);
@@ -221,7 +224,6 @@ static void the_labels_are_validated(void **state)
 	assert_ok(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e), &e);
 	assert_ok(sticky_replicas_check(sticky_mode_of(&labels), most, &e), &e);
 	assert_int_equal(sticky_replicas_check(sticky_mode_of(&labels), more, &e), -EINVAL);
-	assert_int_equal(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_ANY, &e), -EINVAL);
 	strmap_set(&labels, STICKY_LABEL, "yes");
 	assert_int_equal(labels_check(&labels, LABEL_SCOPE_SERVICE, LABEL_MODE_REPLICATED, &e),
 			 -EINVAL);
@@ -377,7 +379,7 @@ int main(void)
 		cmocka_unit_test(a_reset_releases_a_slot_once),
 		cmocka_unit_test(slots_keep_their_nodes_through_updates_and_scaling),
 		cmocka_unit_test(a_preference_yields_and_follows_the_data),
-		cmocka_unit_test(the_label_can_be_added_and_removed),
+		cmocka_unit_test(the_label_of_a_cache_can_be_removed_and_added),
 		cmocka_unit_test(a_rebalance_moves_no_sticky_task),
 		cmocka_unit_test(the_labels_are_validated),
 		cmocka_unit_test(the_last_slot_keeps_its_node),

@@ -280,6 +280,27 @@ static void a_task_waits_if_its_constraints_exclude_its_volume(void **state)
 	assert_says(why_waits("app"), "node n2 has a volume of this slot");
 }
 
+static void only_constraints_that_exclude_each_other_give_two_services_two_volumes(void **state)
+{
+	struct service *s = plain("worker", 1, "data");
+
+	service_constrain(s, "node.id==n2");
+	start(s);
+	assert_says(why_waits("worker"), "it shares a volume with db.1 on node n1");
+	assert_ok(request(CONTROL_SLOT_MOVE, "n2"), &last);
+	time_pass(SECOND);
+	REPORT("n2", "data");
+	assert_string_equal(runs_on("worker", 1), "n2");
+	for (int i = 1; i <= 3; i += 2) {
+		auto_free char *name = xasprintf("etcd%d", i), *rule = xasprintf("node.id==n%d", i);
+
+		s = plain(name, 1, "state");
+		service_constrain(s, rule);
+		start(s);
+		assert_string_equal(runs_on(name, 1), strchr(rule, '=') + 2);
+	}
+}
+
 static void an_external_volume_is_found_beside_another_stack(void **state)
 {
 	struct service *s = plain("export", 1, "data");
@@ -304,6 +325,22 @@ static void a_rollback_does_not_bring_back_the_label_of_a_cache(void **state)
 	service_roll_back(c, named("app")->o.id);
 	node_lose("n2");
 	assert_says(why_waits("app"), "waiting for node n2");
+}
+
+static void a_global_service_binds_nothing_and_refuses_the_label(void **state)
+{
+	struct service *s = plain("agent", 1, "state");
+
+	table_done(&service_mode_table, &s->spec.mode);
+	s->spec.mode.global = xcalloc(1, sizeof *s->spec.mode.global);
+	strmap_set(&s->spec.labels, STICKY_LABEL, "true");
+	assert_refused(
+		ask((struct control_request){.op = CONTROL_SERVICE_CREATE, .service = &s->spec}),
+		"only to replicated services and jobs");
+	strmap_remove(&s->spec.labels, STICKY_LABEL);
+	start(s);
+	assert_int_equal(tasks_count(c, named("agent")->o.id, is_running), 3);
+	assert_null(named("agent")->sticky);
 }
 
 /* ---- Jobs and readers ---- */
@@ -491,8 +528,10 @@ int main(void)
 		SWARM_TEST(a_node_that_refuses_a_later_task_keeps_the_slot),
 		SWARM_TEST(a_directory_on_a_network_file_system_binds_nothing),
 		SWARM_TEST(a_task_waits_if_its_constraints_exclude_its_volume),
+		SWARM_TEST(only_constraints_that_exclude_each_other_give_two_services_two_volumes),
 		SWARM_TEST(an_external_volume_is_found_beside_another_stack),
 		SWARM_TEST(a_rollback_does_not_bring_back_the_label_of_a_cache),
+		SWARM_TEST(a_global_service_binds_nothing_and_refuses_the_label),
 		SWARM_TEST(a_job_runs_on_the_volume_of_its_service_also_after_a_move),
 		SWARM_TEST(a_service_starts_where_its_migration_has_written),
 		SWARM_TEST(a_job_stays_with_its_own_volume),

@@ -229,7 +229,7 @@ static void unsuitable_sources_are_refused(void **state)
 	node_state(c, "n1", NODE_DOWN);
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "its node n1 is not ready");
 	label_set(STICKY_LABEL, "prefer");
-	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), STICKY_LABEL "=true");
+	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "set to false or prefer");
 }
 
 static void a_volume_shared_between_stacks_is_neither_taken_nor_replaced(void **state)

@@ -241,6 +241,7 @@ static void a_successor_needs_its_image_its_files_and_its_bind_source(void **sta
 
 	s = app_describe("bound", 1);
 	mount_add(&s->spec, "bind", "/etc/app.conf");
+	s->spec.task.container->mounts.v[s->spec.task.container->mounts.n - 1].read_only = true;
 	app_start(s);
 	assert_row(service_row(runs_on("bound", 1), "bound"), IMPACT_DOWN, "bind-unknown");
 

@@ -7,6 +7,7 @@
 #include "unit/manager/policy_rig.h"
 
 #include "manager/access/policy_impl.h"
+#include "manager/rules/service_sticky.h"
 #include "model/value/labels.h"
 
 #define ADMIN_ONLY "only an admin"
@@ -219,7 +220,11 @@ static void row_try(const struct row *row)
 		return;
 	}
 	assert_refused(row, "unchanged update", deploy("ci", spec));
-	assert_refused(row, "rebalance", on_object("ci", CONTROL_SERVICE_REBALANCE, "shop_web"));
+	if (service_excludes_rebalance((const void *)store_named(store, KIND_SERVICE, "shop_web")))
+		assert_true(on_object("ci", CONTROL_SERVICE_REBALANCE, "shop_web") < 0);
+	else
+		assert_refused(row, "rebalance",
+			       on_object("ci", CONTROL_SERVICE_REBALANCE, "shop_web"));
 	assert_refused(row, "exec", exec_check("ci", 0));
 	assert_done(deploy(ADMIN, plain));
 	assert_refused(row, "rollback", roll_back("ci"));

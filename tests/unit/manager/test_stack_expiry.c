@@ -7,6 +7,7 @@
 #include "manager/data/node_transfer.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_expiry.h"
+#include "model/value/labels.h"
 
 static int deploy_for(int64_t lifetime, bool volumes)
 {
@@ -85,10 +86,10 @@ static void an_older_node_causes_a_refusal(void **state)
  */
 static const struct slot_data *expire_beside(const char *source, unsigned replicas)
 {
-	auto_free char *text = xasprintf(
-		"{'Name':'other'," IN("blog") ",'Mode':{'Replicated':{'Replicas':%u}}," VOLUME(
-			"%s") "}",
-		replicas, source);
+	auto_free char *text =
+		xasprintf("{'Name':'other','Labels':{'" LABEL_STACK "':'blog','" STICKY_LABEL
+			  "':'false'},'Mode':{'Replicated':{'Replicas':%u}}," VOLUME("%s") "}",
+			  replicas, source);
 	auto_free char *mark = NULL;
 
 	assert_done(deploy(ADMIN, text));

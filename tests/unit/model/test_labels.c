@@ -185,7 +185,8 @@ static void only_boolean_labels_are_put_in_lower_case(void **state)
 		assert_string_equal(strmap_get(&labels, cases[i][0]), cases[i][2]);
 	}
 	for (const struct label *l = label_table; l->name; l++)
-		if (l->choices[0] && strcmp(l->choices[0], "true") == 0)
+		if (l->choices[0] && strcmp(l->choices[0], "true") == 0 &&
+		    strcmp(l->name, STICKY_LABEL) != 0)
 			assert_string_equal(l->by_default, "false");
 }
 
