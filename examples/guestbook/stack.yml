@@ -22,12 +22,6 @@ services:
     secrets: [db_password]
     volumes: ["data:/var/lib/postgresql/data"]
     healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 2s, start_period: 2m}
-    deploy:
-      labels:
-        shoal.placement.sticky: "true"  # it stays on the node that has its volume
-        # shoal.backup: "0 3 * * *"
-        # shoal.standby: 1m
-        # shoal.standby.failover: auto
 
 secrets:
   db_password: {external: true}

@@ -92,7 +92,7 @@ def add_servers_and_update(swarm, admin, ca, page):
 def restore_and_move(admin):
     admin.run_next("psql")
     assert ENTRY not in admin.prepare(f"curl -sf https://{NAME}")
-    admin.follow("shoal.standby")
+    admin.follow("--standby")
     admin.prepare(f"curl -sf --data 'body={LATER_ENTRY}' https://{NAME}")
     admin.follow("shoal status")
     assert LATER_ENTRY in entries(admin)
@@ -189,7 +189,7 @@ def lose_the_manager_of_two(swarm, admin, ca):
 
 
 def lose_a_server_unattended(swarm, admin, ca):
-    admin.follow("service update")
+    admin.follow("--standby-failover")
     publish(admin, "m8")
     wait_records(ca, "m6", "m7", "m8")
     admin.follow("curl")

@@ -30,14 +30,14 @@ Loss = collections.namedtuple("Loss", "node leads has_database removal outage pr
 
 
 class Guestbook:
-    """The example with the labels that the guide adds. Its database starts on the leader."""
+    """The example with the settings that the guide adds. Its database starts on the leader."""
 
     def __init__(self, swarm, directory):
         self.swarm, self.off, self.checked = swarm, None, 0
         self.names = {swarm.node_id(node): node for node in swarm.nodes}
         build_base_images(swarm, directory)
         stack = shutil.copytree(TOP / "examples/guestbook", directory / "guestbook") / "stack.yml"
-        stack.write_text(stack.read_text().replace("# shoal.standby", "shoal.standby"))
+        self.shoal("swarm", "update", "--standby", "1m", "--standby-failover", "auto")
         stack.with_name(".env").write_text(f"DOMAIN={NAME}\n")
         for name, value in ("db_password", "password"), ("dns", credentials("rfc2136")):
             (directory / name).write_text(value)
