@@ -15,6 +15,7 @@
 #include <utlist.h>
 
 #include "base/limits/compose.h"
+#include "base/limits/relative.h"
 #include "base/limits/ship.h"
 #include "base/spawn.h"
 #include "base/table/json_cost.h"
@@ -120,7 +121,8 @@ static bool reading_is_valid(const char *stack, const struct compose_reading *r)
 {
 	bool ok = (r->errors.n || r->services.n || r->missing.n || r->unpacked.n) &&
 		  r->unpacked.n <= LIMIT_SHIP_SOURCES && r->missing.n <= LIMIT_COMPOSE_FILES &&
-		  r->builds.n <= r->services.n && r->services.n <= LIMIT_COMPOSE_SERVICES &&
+		  r->relative.all.n <= LIMIT_RELATIVE_MOUNTS && r->builds.n <= r->services.n &&
+		  r->services.n <= LIMIT_COMPOSE_SERVICES &&
 		  r->errors.n <= LIMIT_COMPOSE_PROBLEMS + 1 &&
 		  r->warnings.n <= LIMIT_COMPOSE_PROBLEMS + 1;
 
@@ -130,6 +132,8 @@ static bool reading_is_valid(const char *stack, const struct compose_reading *r)
 		ok = ok && m->message;
 	LIST_EACH (u, &r->unpacked)
 		ok = ok && u->path && u->files.n <= LIMIT_COMPOSE_FILES;
+	LIST_EACH (m, &r->relative.all)
+		ok = ok && m->service && m->target && m->path;
 	LIST_EACH (f, &r->followers)
 		ok = ok && f->service && f->dependency;
 	LIST_EACH (n, &r->networks)

@@ -8,3 +8,4 @@
 #include "manager/rules/stack_amendment.h"
 #include "manager/rules/stack_expiry.h"
 #include "manager/rules/stack_results.h"
+#include "manager/rules/stack_sources.h"

@@ -76,7 +76,7 @@ static int archive_store(const struct packing *k, const struct compose_unpacked 
 	return rc < 0 ? rc : engine_shipped_store(engine, source, fd, e);
 }
 
-/* Runs on the thread pool. Nothing is stored if any source is refused. */
+/* Runs on the thread pool. Nothing is stored if a source that has files is refused. */
 static void packing_run(void *arg)
 {
 	struct packing *k = arg;
@@ -93,11 +93,14 @@ static void packing_run(void *arg)
 		}
 		strmap_set(rc < 0 ? &c->packed.errors : &c->packed.digests, u->path,
 			   rc < 0 ? e.msg : s.digest);
+		if (s.absent)
+			strs_add(&c->packed.absent, u->path);
 	}
-	if (c->dry_run || c->packed.errors.n)
+	if (c->dry_run || c->packed.errors.n > c->packed.absent.n)
 		return;
 	LIST_EACH (u, &c->reading.unpacked)
-		if (archive_store(k, u, strmap_get(&c->packed.digests, u->path), k->failure) < 0) {
+		if (!strs_has(&c->packed.absent, u->path) &&
+		    archive_store(k, u, strmap_get(&c->packed.digests, u->path), k->failure) < 0) {
 			(void)err_wrap(k->failure, "cannot ship %.150s", u->path);
 			return;
 		}
@@ -138,52 +141,14 @@ void stack_files_pack(struct stack_change *c, const struct store *store,
 
 /* ---- Checks against the running services ---- */
 
-/* Adds a warning, or an error if `code` is set. It takes `text`. */
-static void mounts_message_add(struct stack_change *c, const struct service_spec *spec, int code,
-			       char *text)
+/* Adds a warning, or an error if `code` is set. */
+static void mounts_message_add(struct stack_change *c, char *service, int code, char *text)
 {
 	stack_message_add(c, &(struct stack_note){.kind = KIND_SERVICE,
-						  .name = spec->name,
+						  .name = service,
 						  .field = (char *)"Mounts",
 						  .code = code,
 						  .message = text});
-	free(text);
-}
-
-/* Returns the mount that the stack's existing service has at the target of `m`, or NULL. */
-static const struct mount *mount_replaced(const struct stack_change *c, const struct store *store,
-					  const struct service_spec *spec, const struct mount *m)
-{
-	const struct service *s =
-		(const struct service *)store_named(store, KIND_SERVICE, spec->name);
-
-	if (!s || !str_same(stack_of_member(&s->o), c->request.name) || !s->spec.task.container)
-		return NULL;
-	LIST_EACH (old, &s->spec.task.container->mounts)
-		if (str_same(old->target, m->target))
-			return old;
-	return NULL;
-}
-
-static void writable_binds_check(struct stack_change *c, const struct store *store,
-				 const struct service_spec *spec)
-{
-	LIST_EACH (m, &spec->task.container->mounts) {
-		const struct mount *old = mount_is_shipped(m) && !m->read_only
-						  ? mount_replaced(c, store, spec, m)
-						  : NULL;
-
-		if (old && str_same(old->type, "bind") && mount_stores_data(old))
-			mounts_message_add(
-				c, spec, -EINVAL,
-				xasprintf(
-					"cannot ship the files for %.150s: service %s can now "
-					"write "
-					"there, and would get a read-only copy; to keep its data, "
-					"mount the absolute path %.200s, or else mark the mount as "
-					"read-only (:ro)",
-					m->target, spec->name, old->source));
-	}
 }
 
 static void mounts_protect(struct service_spec *spec)
@@ -192,58 +157,64 @@ static void mounts_protect(struct service_spec *spec)
 		m->read_only |= mount_is_shipped(m);
 }
 
+/* Only a client on the Unix socket is known to have its directory on this node. */
+static const char *client_node(const struct stack_change *c)
+{
+	return c->r && c->r->caller.kind == CALLER_SOCKET ? c->r->caller.node : NULL;
+}
+
 bool stack_files_accept(struct stack_change *c, const struct store *store)
 {
-	LIST_EACH (spec, &c->reading.services) {
-		writable_binds_check(c, store, spec);
+	CLEANUP(relative_result_done) struct relative_result sources = {0};
+
+	stack_sources_settle(store, c->request.name, &c->reading.relative, c->reading.services.v,
+			     c->reading.services.n, &sources);
+	LIST_EACH (note, &sources.notes)
+		mounts_message_add(c, note->service, note->error ? -EINVAL : 0, note->message);
+	if (client_node(c) && control_feature_check(store, FEATURE_DATA_DEFAULTS, "", NULL) == 0)
+		STRS_EACH (name, &sources.local)
+			strs_add(&c->request.local_services, name);
+	LIST_EACH (spec, &c->reading.services)
 		mounts_protect(spec);
-	}
 	LIST_EACH (spec, &c->reading.one_shots)
 		mounts_protect(spec);
 	return !c->reading.errors.n;
 }
 
-/* Warns about each bind mount that replaces shipped files. Returns whether there is one. */
-static bool unshipped_warn(struct stack_change *c, const struct store *store,
-			   const struct service_spec *spec)
+/* Returns a warning about a relative source that stays a path of the nodes, or NULL. Free it. */
+static char *host_path_warning(const struct stack_change *c, const struct store *store,
+			       const struct service_spec *spec, const struct relative_mount *r)
 {
-	bool found = false;
+	const struct service *s = stack_service_find(store, c->request.name, spec->name);
+	const struct mount *old = service_mount_at(s ? &s->spec : NULL, r->target);
+	const struct mount *m = service_mount_at(spec, r->target);
 
-	LIST_EACH (m, &spec->task.container->mounts) {
-		const struct mount *old =
-			str_same(m->type, "bind") ? mount_replaced(c, store, spec, m) : NULL;
-
-		if (!old || !mount_is_shipped(old))
-			continue;
-		found = true;
-		mounts_message_add(
-			c, spec, 0,
-			xasprintf("service %s has shipped files at %.150s, and this "
-				  "deployment replaces them with the node's path %.200s; to "
-				  "keep shipping them, use `shoal stack deploy --ship-files`",
-				  spec->name, m->target, m->source));
-	}
-	return found;
+	if (!m || !str_same(m->type, "bind"))
+		return NULL;
+	if (old && mount_is_shipped(old))
+		return xasprintf("service %s has shipped files at %.150s, and this deployment "
+				 "replaces them with the node's path %.200s; to keep shipping "
+				 "them, use `shoal stack deploy --ship-files`",
+				 spec->name, m->target, m->source);
+	if ((service_can_have_home(spec) &&
+	     (strs_has(&c->request.local_services, spec->name) || (old && r->writable))) ||
+	    !service_allows_other_node(store, spec, client_node(c)))
+		return NULL;
+	return xasprintf("service %s can run on a node that lacks %s%.200s; send it to the nodes "
+			 "with `shoal stack deploy --ship-files`, or use a named volume for data",
+			 spec->name, clean_path_below(".", r->path) ? "./" : "", r->path);
 }
 
 void stack_files_advise(struct stack_change *c, const struct store *store)
 {
-	const struct caller *caller = &c->r->caller;
-	/* Only a client on the Unix socket is known to have its directory on this node. */
-	const char *here = caller->kind == CALLER_SOCKET ? caller->node : NULL;
-
 	LIST_EACH (spec, &c->reading.services) {
-		const char *path = strmap_get(&c->reading.relative_binds, spec->name);
+		auto_free char *text = NULL;
 
-		if (!path || unshipped_warn(c, store, spec) ||
-		    !service_allows_other_node(store, spec, here))
-			continue;
-		mounts_message_add(
-			c, spec, 0,
-			xasprintf("service %s can run on a node that lacks %.200s; send it "
-				  "to the nodes with `shoal stack deploy --ship-files`, or "
-				  "use a named volume for data",
-				  spec->name, path));
+		LIST_EACH (r, &c->reading.relative.all)
+			if (!text && str_same(r->service, spec->name))
+				text = host_path_warning(c, store, spec, r);
+		if (text)
+			mounts_message_add(c, spec->name, 0, text);
 	}
 }
 

@@ -16,9 +16,8 @@ void stack_files_pack(struct stack_change *c, const struct store *store,
 		      struct compose_source *source, int checkout, struct err *failure,
 		      void (*done)(void *arg), void *arg);
 /*
- * Adds an error for each shipped source that would replace a writable bind mount, unless the file
- * marks it as read-only. Then makes all mounts of shipped files read-only. Returns whether the
- * reading has no errors.
+ * Decides what the writable relative bind sources are, and makes all mounts of shipped files
+ * read-only. Returns whether the reading has no errors.
  */
 bool stack_files_accept(struct stack_change *c, const struct store *store);
 /*

@@ -34,7 +34,8 @@ struct packer {
 	struct buf path;    /* of the current member within the source */
 	struct buf name;    /* the same within the archive */
 	char *piece;
-	int source;       /* the source's directory; borrowed */
+	int source; /* the source's directory; borrowed */
+	bool is_directory;
 	bool has_content; /* a member shows that the source is not a placeholder for data */
 	struct err *e;
 };
@@ -96,10 +97,16 @@ static int name_check(const struct packer *k)
 	return 0;
 }
 
+bool tar_ship_is_placeholder(const char *name)
+{
+	static const char *const placeholders[] = {".gitkeep", ".keep", ".gitignore", NULL};
+
+	return str_is_one_of(name, placeholders);
+}
+
 /* Adds the header of the current member, and counts it with its content. */
 static int header_add(struct packer *k, struct tar_member m)
 {
-	static const char *const placeholders[] = {".gitkeep", ".keep", ".gitignore", NULL};
 	const size_t before = k->pending.len;
 
 	if (name_check(k) < 0)
@@ -121,10 +128,12 @@ static int header_add(struct packer *k, struct tar_member m)
 			       "the stack would ship more than %u MiB; copy the files into an "
 			       "image, or use a named volume for data",
 			       LIMIT_SHIP_BYTES >> 20);
-	if (!k->path.len)
+	if (!k->path.len) {
 		k->has_content = m.size > 0;
-	else if (m.type != TAR_DIRECTORY && !str_is_one_of(path_last_name(m.name), placeholders))
+		k->is_directory = m.type == TAR_DIRECTORY;
+	} else if (m.type != TAR_DIRECTORY && !tar_ship_is_placeholder(path_last_name(m.name))) {
 		k->has_content = true;
+	}
 	return k->pending.len < PIECE_BYTES ? 0 : pending_flush(k);
 }
 
@@ -161,6 +170,7 @@ static int packer_finish(struct packer *k)
 	unsigned char sum[EVP_MAX_MD_SIZE];
 	unsigned n;
 
+	k->ship->absent = k->is_directory && !k->has_content;
 	if (!k->has_content)
 		return err_set(
 			k->e, -EINVAL,
@@ -317,6 +327,7 @@ static int source_add(struct packer *k, int root, const char *path)
 	auto_close int fd = -1;
 	struct stat st;
 
+	k->ship->absent = found == -ENOENT;
 	if (found == -ENOENT || found == -ENOTDIR)
 		return member_refuse(k, "does not exist; " TAR_SHIP_DATA_ADVICE);
 	if (found == -EXDEV || found == -ELOOP || found == -ENAMETOOLONG)

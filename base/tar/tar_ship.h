@@ -36,7 +36,11 @@ struct tar_ship {
 	int out;                      /* receives the archive; -1 only computes the digest */
 	struct tar_ship_usage *usage; /* grows on success */
 	char digest[sizeof TAR_SHIP_ALGORITHM + 64]; /* the result */
+	bool absent; /* it was refused because it is missing, or a directory without content */
 };
+
+/* Returns whether a file of this name only keeps an otherwise empty directory in git. */
+bool tar_ship_is_placeholder(const char *name);
 
 /* Returns whether `text` has the form of an archive's digest. */
 static inline bool tar_ship_digest_is_valid(const char *text)

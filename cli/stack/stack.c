@@ -17,6 +17,7 @@
 #include "model/compose/present.h"
 #include "model/compose/yaml.h"
 #include "cli/service/progress.h"
+#include "cli/stack/stack_relative.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/stack/stack_ship.h"
 
@@ -51,6 +52,14 @@ static int messages_print(struct cli *c, const struct compose_project *p)
 	return p->problems.n ? 1 : 0;
 }
 
+static enum relative_state source_locate(const char *stack, const struct relative_mount *m,
+					 void *data)
+{
+	const struct stack_shipment *shipment = data;
+
+	return stack_relative_locate(shipment->cli, stack, m, shipment->project->in->ships);
+}
+
 struct session {
 	struct strmap env;
 	struct compose_input in;
@@ -80,6 +89,7 @@ static int stack_session_open(struct cli *c, const struct flags *f, const char *
 				       .builds = builds,
 				       .read = file_get,
 				       .ship = stack_ship_digest,
+				       .locate = source_locate,
 				       .ships = ships,
 				       .data = &s->shipment};
 	s->shipment.project = &s->p;
@@ -125,7 +135,7 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 
 int cli_stack_plan(struct cli *c, const struct flags *f)
 {
-	struct session s = {0};
+	struct session s = {.shipment.cli = c};
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
 					flag_true(f, "ship-files"), COMPOSE_BUILDS_NAMED, &s);
@@ -133,7 +143,9 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
 		status = cli_fail(c, &e);
 	if (status == 0 && stack_plan(c, f, &s.stack, &e) < 0)
-		status = (e.code == -EPERM || e.code == -ENOENT) && stack_grants_refuse(c, &s.stack)
+		status = (e.code == -EPERM || e.code == -ENOENT) &&
+					 stack_relative_settle(c, &s.stack, true) == 0 &&
+					 stack_grants_refuse(c, &s.stack)
 				 ? 1
 				 : cli_fail(c, &e);
 	session_close(&s);
@@ -142,10 +154,13 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 
 int cli_stack_grants(struct cli *c, const struct flags *f)
 {
-	struct session s = {0};
+	struct session s = {.shipment.cli = c};
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
 					flag_true(f, "ship-files"), COMPOSE_BUILDS_NAMED, &s);
 
+	if (status == 0)
+		(void)stack_relative_settle(c, &s.stack,
+					    true); /* a refused source stays a bind mount */
 	if (status == 0)
 		status = stack_grants_print(c, f, &s.stack);
 	session_close(&s);
@@ -166,7 +181,7 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 	bool build = flag_true(f, "build"), guarded = flag_true(f, "rollback-on-failure");
 	uint64_t version = 0;
 	struct progress_set services = {0};
-	struct session s = {0};
+	struct session s = {.shipment.cli = c};
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
 					flag_true(f, "ship-files"),
@@ -180,7 +195,8 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 		status = cli_fail(c, &e);
 	if (status == 0)
 		status = stack_remote_deploy(c, f, &s.p, &s.stack, &services, &version);
-	if (status == STACK_REMOTE_DECLINED && stack_grants_refuse(c, &s.stack))
+	if (status == STACK_REMOTE_DECLINED &&
+	    (stack_relative_settle(c, &s.stack, false) != 0 || stack_grants_refuse(c, &s.stack)))
 		status = 1;
 	if (status == STACK_REMOTE_DECLINED)
 		status = deploy_in_steps(c, f, &s.stack, &services, &e) < 0 ? cli_fail(c, &e) : 0;

@@ -7,6 +7,7 @@
 #include "cli/call.h"
 #include "cli/service/plan.h"
 #include "cli/stack/stack.h"
+#include "model/service/relative_sources.h"
 #include "model/wire/plan.h"
 
 /* Collects the IDs of the stack's services that are no longer in its files. */
@@ -64,6 +65,8 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	request.services.n = s->services.n;
 	request.networks.v = s->networks.v;
 	request.networks.n = s->networks.n;
+	if (relative_mounts_are_written(&s->relative))
+		request.relative = s->relative;
 	blobs_fill(s, &request);
 	if (flag_true(f, "prune"))
 		removed_fill(s, &all, &request.remove);

@@ -34,7 +34,7 @@ static int source_archive(const struct compose_project *p, const char *key, stru
 	auto_free char *root = compose_file_key(p->in->cwd, p->dir);
 	auto_close int fd = -1;
 
-	while (!compose_key_below(root, key)) {
+	while (!clean_path_below(root, key)) {
 		char *parent = compose_file_key(root, "..");
 
 		free(root);
@@ -44,7 +44,7 @@ static int source_archive(const struct compose_project *p, const char *key, stru
 	if (fd < 0)
 		return err_sys(e, "cannot open %s", root);
 	s->name = SHIPPED_ROOT;
-	return tar_ship_path(s, fd, compose_key_below(root, key), e);
+	return tar_ship_path(s, fd, clean_path_below(root, key), e);
 }
 
 int stack_ship_digest(const char *key, char **ret, void *data, struct err *e)

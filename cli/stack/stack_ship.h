@@ -8,6 +8,7 @@
 #include "cli/stack/stack.h"
 
 struct stack_shipment {
+	struct cli *cli; /* NULL for a command that has no daemon */
 	const struct compose_project *project;
 	struct tar_ship_usage usage;
 };

@@ -3036,6 +3036,20 @@ components:
           type: array
           description: Networks to treat as existing. The services may refer to them by name.
           items: {$ref: "#/components/schemas/NetworkSpec"}
+        RelativeMounts:
+          type: array
+          description: The mounts whose source is relative in the Compose files. The plan decides them as a deployment would.
+          items:
+            type: object
+            required: [Service, Target, Path]
+            properties:
+              Service: {type: string}
+              Target: {type: string}
+              Path: {type: string, description: Relative to the directory of the first Compose file.}
+              HostPath: {type: string, description: The absolute path on the client.}
+              State: {type: string, enum: [unknown, missing, empty, present, remote, shipped]}
+              Writable: {type: boolean}
+              Directory: {type: boolean, description: The source ends with a slash.}
         Secrets: {type: array, items: {type: string}, description: Names of secrets to treat as existing.}
         Configs: {type: array, items: {type: string}, description: Names of configs to treat as existing.}
         Remove: {type: array, items: {type: string}, description: Services to remove.}
@@ -3098,7 +3112,15 @@ components:
         Profiles: {type: array, items: {type: string}}
         Directory:
           type: string
-          description: The absolute base of relative paths. Without it, relative bind sources are shipped.
+          description: The absolute base of relative paths. Without it, relative bind sources are shipped, or become volumes.
+        RelativeSources:
+          type: object
+          writeOnly: true
+          description: >-
+            What the client has at writable relative bind sources, by path. It needs a `Directory`. A source that is `missing` becomes
+            a volume. One that is `empty` or `present` on the node is a host path, as is one that is not listed. One whose files
+            are `remote` is refused. A source that an earlier deployment has decided stays what it is.
+          additionalProperties: {type: string, enum: [missing, empty, present, remote]}
         ShipFiles: {type: boolean, description: Relative bind sources are shipped even with a `Directory`.}
         Shipped:
           type: object

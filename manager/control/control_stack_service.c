@@ -16,6 +16,7 @@
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
+#include "manager/rules/stack_sources.h"
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
 #include "model/service/volume_mark.h"
@@ -444,7 +445,7 @@ static bool owner_has_changed(const struct service *old, const struct service *s
  * moved.
  */
 static enum stack_action stack_update_finish(struct stack_change *x, const struct service *old,
-					     bool resumes)
+					     bool resumes, bool homed)
 {
 	struct service *s = part_object(x, KIND_SERVICE);
 	const struct template *t = part_object(x, KIND_TEMPLATE);
@@ -473,7 +474,7 @@ static enum stack_action stack_update_finish(struct stack_change *x, const struc
 			       "service, or resume it with `shoal service update %s`",
 			       name, name);
 	if ((s->spec_version != old->spec_version && (!same || !resumes || x->result->changed)) ||
-	    owner_has_changed(old, s) ||
+	    homed || owner_has_changed(old, s) ||
 	    (s->autoscale && old->autoscale &&
 	     s->autoscale->requested != old->autoscale->requested)) {
 		/* The allocator would leave two services that swap ports waiting for each other. */
@@ -539,6 +540,18 @@ static void build_replace(struct stack_change *x, const struct service *old, str
 	s->origin->rejected = (struct image_pins){0};
 }
 
+/* Keeps the tasks of `s` on the caller's node, if that has a directory that they write to. */
+static bool home_set(struct stack_change *x, struct service *s)
+{
+	CLEANUP(strs_done) struct strs warnings = {0};
+	bool changed = x->caller && strs_has(&x->request->local_services, s->spec.name) &&
+		       service_home_set(x->control->view, s, x->caller->node, &warnings);
+
+	STRS_EACH (text, &warnings)
+		stack_note_add(x, KIND_SERVICE, s->spec.name, "Mounts", 0, "%s", text);
+	return changed;
+}
+
 static void stack_service_apply(struct stack_change *x, struct service_spec *spec)
 {
 	const struct service *old = stack_service_before(x, spec->name);
@@ -547,7 +560,7 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 	struct image_pins pins = {0}; /* borrowed */
 	struct template *t;
 	struct service *s;
-	bool idle;
+	bool idle, homed;
 
 	if (!spec->task.container)
 		spec->task.container = xcalloc(1, sizeof *spec->task.container);
@@ -578,12 +591,13 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 		build_replace(x, old, s, part.image);
 	if (x->target)
 		job_restore(x, old, s);
+	homed = home_set(x, s);
 	idle = s->job && (x->target || service_job_is_restored(s));
 	if (!old)
 		(void)strset_add(&x->retried, s->spec.name, strlen(s->spec.name));
 	x->withheld |= strcmp(s->spec.task.container->image, spec->task.container->image) != 0;
 	stack_part_commit(x, KIND_SERVICE, spec->name,
-			  old ? stack_update_finish(x, old, part.resumes) : STACK_CREATE);
+			  old ? stack_update_finish(x, old, part.resumes, homed) : STACK_CREATE);
 	x->result->objects.v[x->result->objects.n - 1].idle = idle;
 }
 

@@ -43,6 +43,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,
 			CONTROL_GUARD_FEATURE);
 	feature_use_add(u, r->stack && r->stack->expires, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE);
+	feature_use_add(u, r->stack && r->stack->local_services.n, FEATURE_DATA_DEFAULTS,
+			"keeping tasks with their directories");
 	feature_use_add(u, r->repository && repository_is_append_only(r->repository),
 			FEATURE_BACKUP_CHECKS, CHECK_APPEND_ONLY_FEATURE);
 	feature_use_add(u, r->op == CONTROL_PERSON_REMOVE, FEATURE_PEOPLE, "removing a person");

@@ -91,7 +91,7 @@ void plan_free(struct plan *p)
 	open_plans--;
 }
 
-static void plan_apply(struct plan *p, struct changes *c)
+void plan_apply(struct plan *p, struct changes *c)
 {
 	struct store_result r;
 

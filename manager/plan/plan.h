@@ -25,8 +25,11 @@ void plan_set_caller(struct plan *p, const struct caller *caller);
 void plan_set_manager(struct plan *p, struct manager *m);
 /* Applies a request to the copy. Returns the error that the real request would. */
 int plan_request(struct plan *p, const struct control_request *r, struct err *e);
-/* Applies a whole stack: creates missing objects, and creates, updates or removes services. */
-int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e);
+/*
+ * Applies a whole stack: creates missing objects, and creates, updates or removes services. It
+ * completes the request's mounts with a relative source.
+ */
+int plan_request_all(struct plan *p, struct plan_request *request, struct err *e);
 /* Returns the result of a request for a whole stack, or NULL. Run the plan only without errors. */
 const struct stack_result *plan_stack_result(const struct plan *p);
 /* Runs the plan incrementally on the event loop. Calls `done` once, after this has returned. */

@@ -41,3 +41,6 @@ struct plan {
 
 /* Applies the builds that the planned services would get, and then starts the timer. */
 void plan_tags_resolve(struct plan *p);
+
+/* Applies the changes to the copy, and frees them. */
+void plan_apply(struct plan *p, struct changes *c);

@@ -9,6 +9,7 @@
 #include "manager/control/control_protection.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/quota/admission.h"
+#include "manager/rules/stack_sources.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/wire/spec_diff.h"
@@ -154,10 +155,54 @@ static void plan_removals_warn(struct plan *p)
 	}
 }
 
-int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e)
+/* Decides the relative bind sources as a deployment would. Returns its first error. */
+static int sources_settle(struct plan *p, struct plan_request *request, struct relative_result *ret,
+			  struct err *e)
+{
+	const char *stack;
+
+	if (!request->relative.all.n)
+		return 0;
+	stack = request->services.n ? strmap_get(&request->services.v[0].labels, LABEL_STACK)
+				    : NULL;
+	if (!stack)
+		return err_set(e, -EINVAL,
+			       "RelativeMounts needs services with the label " LABEL_STACK);
+	if (!access_sees_named(plan_token(p), KIND_STACK, NULL, stack))
+		return err_set(e, -EACCES,
+			       "permission denied: stack %.100s is not one of the token's stacks",
+			       stack);
+	stack_sources_settle(p->store, stack, &request->relative, request->services.v,
+			     request->services.n, ret);
+	LIST_EACH (note, &ret->notes) {
+		if (note->error)
+			return err_set(e, -EINVAL, "%s", note->message);
+		strs_add(&p->warnings, note->message);
+	}
+	return 0;
+}
+
+/* Keeps the tasks of a planned service on the caller's node, which has its directory. */
+static void home_set(struct plan *p, const char *name)
+{
+	const struct object *o = plan_named(p, KIND_SERVICE, name);
+	struct service *s = object_clone(o);
+	struct changes changes;
+
+	if (!service_home_set(p->before, s, p->caller->node, &p->warnings)) {
+		object_free(&s->o);
+		return;
+	}
+	changes_init(&changes);
+	changes_update(&changes, o, &s->o, p->now);
+	plan_apply(p, &changes);
+}
+
+int plan_request_all(struct plan *p, struct plan_request *request, struct err *e)
 {
 	static const struct stack_content whole;
-	int rc = 0;
+	CLEANUP(relative_result_done) struct relative_result sources = {0};
+	int rc = sources_settle(p, request, &sources, e);
 
 	STRS_EACH (id, &request->remove)
 		rc = rc < 0 ? rc : removal_request(p, (char *)(uintptr_t)id, e);
@@ -175,6 +220,9 @@ int plan_request_all(struct plan *p, const struct plan_request *request, struct 
 	LIST_EACH (s, &request->services)
 		rc = rc < 0 ? rc : service_request(p, s, e);
 	p->whole = NULL;
+	STRS_EACH (name, &sources.local)
+		if (rc == 0 && p->caller && p->caller->kind == CALLER_SOCKET)
+			home_set(p, name);
 	LIST_EACH (s, &request->services)
 		if (rc == 0 && s->name)
 			control_netpolicy_peers_warn(p->store, plan_token(p), s, &p->warnings);

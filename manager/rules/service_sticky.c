@@ -531,6 +531,14 @@ static void bindings_id(const struct service_spec *spec, char ret[2 * HALF_ID_LE
 	half_id(spec->name, ret + HALF_ID_LEN);
 }
 
+const struct bindings *service_bindings_find(const struct store *s, const struct service_spec *spec)
+{
+	char id[2 * HALF_ID_LEN + 1];
+
+	bindings_id(spec, id);
+	return (const struct bindings *)store_get(s, KIND_BINDINGS, id);
+}
+
 /* Deletes the oldest bindings of the stack that `id` belongs to, if it has reached its limit. */
 static void oldest_evict(const struct store *s, const char *id, struct changes *out)
 {

@@ -65,6 +65,9 @@ bool service_has_bindings(const struct service *svc);
  */
 void service_bindings_keep(const struct store *s, const struct service *svc, int64_t now_ns,
 			   struct changes *out);
+/* Returns the bindings that a removed service with this name and stack has left, or NULL. */
+const struct bindings *service_bindings_find(const struct store *s,
+					     const struct service_spec *spec);
 /* Moves the bindings of an earlier service, if there are any, to the new service `svc`. */
 void service_bindings_inherit(const struct store *s, struct service *svc, struct changes *out);
 /*

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/compose/yaml.h"
 #include "model/service/service_security.h"
 
@@ -108,6 +109,27 @@ static void volume_whole(const struct compose_project *p, struct compose_node *n
 	whole = xasprintf("%s%s", path, colon);
 	free(n->text);
 	n->text = whole;
+}
+
+/*
+ * Makes the sources that do not exist relative again. As absolute paths they would be host paths,
+ * so that deploying the output would not give the services their volumes.
+ */
+static void missing_sources_restore(const struct stack *stack)
+{
+	for (size_t i = 0; i < stack->relative.all.n; i++) {
+		const struct relative_mount *r = &stack->relative.all.v[i];
+		struct compose_node *n = (struct compose_node *)(uintptr_t)stack->pending.v[i].node;
+		struct compose_node *source = n->type == COMPOSE_MAP ? compose_get(n, "source") : n;
+		auto_free char *text = NULL;
+
+		if (r->state != RELATIVE_MISSING || !str_has_prefix(source->text, r->host_path))
+			continue;
+		text = source->text;
+		source->text =
+			xasprintf("%s%s%s%s", clean_path_below(".", r->path) ? "./" : "", r->path,
+				  r->directory ? "/" : "", text + strlen(r->host_path));
+	}
 }
 
 static void context_whole(const struct compose_project *p, struct compose_node *n)
@@ -223,6 +245,8 @@ void compose_present(struct compose_project *p, const struct stack *stack)
 			path_whole(p, compose_get(all->v[i], "file"));
 	for (size_t i = 0; stack && services && i < services->n; i++)
 		environment_resolve(services->v[i], stack);
+	if (stack)
+		missing_sources_restore(stack);
 	if (stack)
 		dollars_double(p->root);
 	for (size_t i = 0; services && i < services->n; i++)

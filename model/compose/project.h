@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/table/table.h"
 #include "model/compose/node.h"
+#include "model/value/relative.h"
 
 /* What becomes of the `build` sections of services. */
 enum compose_builds {
@@ -33,10 +34,16 @@ struct compose_input {
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
 	/*
 	 * Finds the digest of a relative bind source's archive, given its compose_file_key().
-	 * Returns 0 or -errno; the caller frees `*ret`. It may be NULL if `cwd` is absolute and
-	 * `ships` is false.
+	 * Returns 0, -ENODATA if the source is missing or an empty directory, or another -errno.
+	 * The caller frees `*ret`. It may be NULL if `cwd` is absolute and `ships` is false.
 	 */
 	int (*ship)(const char *key, char **ret, void *data, struct err *e);
+	/*
+	 * Returns what the client has at the absolute path of a relative source that tasks write
+	 * to. Only a source whose state is unknown is shipped. It may be NULL.
+	 */
+	enum relative_state (*locate)(const char *stack, const struct relative_mount *m,
+				      void *data);
 	void *data;
 };
 

@@ -8,6 +8,7 @@
 
 #include "base/limits/compose.h"
 #include "base/limits/ship.h"
+#include "base/str.h"
 #include "base/tar/tar_ship.h"
 #include "model/compose/checkout_build.h"
 #include "model/compose/ship.h"
@@ -41,6 +42,15 @@ static int source_name_add(struct source_files *files, const char *name, struct 
 	return 0;
 }
 
+/* Returns the state of this name, or RELATIVE_UNKNOWN if a client cannot report such a state. */
+static enum relative_state state_find(const char *name)
+{
+	for (enum relative_state state = RELATIVE_MISSING; state < RELATIVE_SHIPPED; state++)
+		if (str_same(name, relative_state_names[state]))
+			return state;
+	return RELATIVE_UNKNOWN;
+}
+
 static int source_index(struct source_files *files, struct err *e)
 {
 	const struct compose_source *s = files->source;
@@ -59,6 +69,12 @@ static int source_index(struct source_files *files, struct err *e)
 				       "invalid digest of %.200s in Shipped: it must be sha256: "
 				       "and 64 hex digits",
 				       shipped->key);
+	LIST_EACH (state, &s->states)
+		if (!str_is_set(s->directory) || !state_find(state->value))
+			return err_set(e, -EINVAL,
+				       "invalid state of %.200s in RelativeSources: it needs a "
+				       "Directory, and must be missing, empty, present or remote",
+				       state->key);
 	LIST_EACH (f, &s->files)
 		if (source_name_add(files, f->key, e) < 0)
 			return e->code;
@@ -147,16 +163,25 @@ static int source_read(const char *path, struct buf *ret, void *data, struct err
 	return rc < 0 ? err_set(e, rc, "it is larger than %zu bytes", ret->max) : 0;
 }
 
-/* Returns the digest that the client has named for a source, or NULL. */
-static const char *shipped_find(const struct source_files *files, const char *key)
+/* Returns the value that one of the client's maps has for a source, in any spelling, or NULL. */
+static const char *value_find(const struct source_files *files, const struct strmap *by_path,
+			      const char *key)
 {
-	LIST_EACH (shipped, &files->source->shipped) {
-		auto_free char *other = compose_file_key(files->cwd, shipped->key);
+	LIST_EACH (entry, by_path) {
+		auto_free char *other = compose_file_key(files->cwd, entry->key);
 
 		if (strcmp(other, key) == 0)
-			return shipped->value;
+			return entry->value;
 	}
 	return NULL;
+}
+
+static enum relative_state source_locate(const char *stack, const struct relative_mount *m,
+					 void *data)
+{
+	const struct source_files *files = data;
+
+	return state_find(value_find(files, &files->source->states, m->host_path));
 }
 
 /* Collects the request's files that belong to a source. */
@@ -164,7 +189,7 @@ static int members_find(const struct source_files *files, const char *key, struc
 			struct err *e)
 {
 	LIST_EACH (name, &files->names) {
-		const char *below = compose_key_below(key, name->key);
+		const char *below = clean_path_below(key, name->key);
 		const char *text = strmap_get(&files->source->files, name->value);
 
 		if (below && text && strstr(text, COMPOSE_WITHHELD))
@@ -175,7 +200,7 @@ static int members_find(const struct source_files *files, const char *key, struc
 			strmap_set(ret, below, name->value);
 	}
 	return ret->n ? 0
-		      : err_set(e, -ENOENT,
+		      : err_set(e, -ENODATA,
 				"it is not among the request's files; " TAR_SHIP_DATA_ADVICE);
 }
 
@@ -184,7 +209,7 @@ static int source_ship(const char *key, char **ret, void *data, struct err *e)
 {
 	struct source_files *files = data;
 	const struct compose_packed *packed = files->source->packed;
-	const char *found = shipped_find(files, key);
+	const char *found = value_find(files, &files->source->shipped, key);
 	const char *why = packed ? strmap_get(&packed->errors, key) : NULL;
 	struct strmap members = {0};
 
@@ -195,9 +220,9 @@ static int source_ship(const char *key, char **ret, void *data, struct err *e)
 		return 0;
 	}
 	if (why)
-		return err_set(e, -EINVAL, "%s", why);
-	if (files->source->checkout && !compose_key_below(".", key))
-		return err_set(e, -EINVAL, "it is outside the repository; use an absolute path");
+		return err_set(e, strs_has(&packed->absent, key) ? -ENODATA : -EINVAL, "%s", why);
+	if (files->source->checkout && !clean_path_below(".", key))
+		return err_set(e, -ENODATA, "it is outside the repository; use an absolute path");
 	if (!files->source->checkout && members_find(files, key, &members, e) < 0) {
 		strmap_done(&members);
 		return e->code;
@@ -211,10 +236,10 @@ static int source_ship(const char *key, char **ret, void *data, struct err *e)
 static void replacements_check(const struct source_files *files, struct compose_project *p)
 {
 	LIST_EACH (shipped, &p->shipped) {
-		if (!shipped_find(files, shipped->key))
+		if (!value_find(files, &files->source->shipped, shipped->key))
 			continue;
 		LIST_EACH (name, &files->names)
-			if (compose_key_below(shipped->key, name->key) &&
+			if (clean_path_below(shipped->key, name->key) &&
 			    !MAP_GET(&p->used_files, name->key))
 				compose_problem(p, NULL,
 						"cannot ship %.150s: Shipped has a digest for "
@@ -257,7 +282,7 @@ static void specs_move(struct compose_reading *r, struct stack *s)
 	LIST_MOVE(r->followers, s->followers);
 	LIST_MOVE(r->awaited, s->awaited);
 	LIST_MOVE(r->one_shots, s->one_shots);
-	LIST_MOVE(r->relative_binds, s->relative_binds);
+	LIST_MOVE(r->relative.all, s->relative.all);
 }
 
 static int project_load(struct source_files *files, const struct compose_input *in,
@@ -293,6 +318,7 @@ int compose_reading_write(const char *name, const struct compose_source *source,
 								   : COMPOSE_BUILDS_IGNORED,
 					 .read = source_read,
 					 .ship = source_ship,
+					 .locate = source_locate,
 					 .ships = source->ship_files,
 					 .data = &files};
 	CLEANUP(compose_project_done) struct compose_project p = {0};

@@ -72,22 +72,21 @@ static void mount_option(struct compose_project *p, const struct compose_node *n
 	compose_problem(p, n, "volume %.60s: unknown option %.20s", n->text, option);
 }
 
-/* Makes the source of a bind mount absolute, or ships it. */
+/* Makes the source of a bind mount absolute, or leaves a relative one to relative.c. */
 static void bind_resolve(struct compose_project *p, struct service_maker *m,
 			 const struct compose_node *n, struct mount *mount)
 {
-	const bool relative = compose_source_is_relative(mount->source);
-	auto_free char *path = compose_path(p, n, mount->source);
 	auto_free char *text = NULL;
 	bool lacks_home;
 
-	if (relative && p->in->ship && (p->in->ships || *path != '/')) {
-		stack_mount_ship(p, m->stack, n, mount);
+	if (compose_source_is_relative(mount->source)) {
+		*LIST_ADD(&m->stack->pending) =
+			(struct stack_pending){n, m->stack->services.n - 1, m->c->mounts.n - 1};
 		return;
 	}
 	text = mount->source;
-	mount->source = TAKE_PTR(path);
-	lacks_home = !relative && *text == '~' && !strmap_get(&p->vars, "HOME");
+	mount->source = compose_path(p, n, text);
+	lacks_home = *text == '~' && !strmap_get(&p->vars, "HOME");
 	if (lacks_home && *mount->source == '/')
 		compose_warn(p, n, "the variable HOME is not set, so the bind source %s means %s",
 			     text, mount->source);
@@ -96,8 +95,6 @@ static void bind_resolve(struct compose_project *p, struct service_maker *m,
 				text,
 				lacks_home ? "the variable HOME is not set"
 					   : "its directory is not absolute");
-	else if (relative && !strmap_get(&m->stack->relative_binds, m->spec->name))
-		strmap_set(&m->stack->relative_binds, m->spec->name, text);
 }
 
 /* Parses "[SOURCE:]TARGET[:OPTIONS]". A source that starts with '/', '.' or '~' is a host path. */

@@ -201,6 +201,11 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 
 		strmap_set(&ret->shipped, path, shipped->value);
 	}
+	/* A stored source has no states, so that a directory's first file makes no new version. */
+	LIST_EACH (r, &s->relative.all)
+		if (m.secrets && r->host_path && r->state != RELATIVE_UNKNOWN &&
+		    r->state != RELATIVE_SHIPPED)
+			strmap_set(&ret->states, r->host_path, relative_state_names[r->state]);
 	LIST_EACH (v, p->in->env)
 		if (variable_is_needed(&m, v->key))
 			strmap_set(&ret->variables, v->key,

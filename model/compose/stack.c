@@ -508,6 +508,7 @@ void stack_make(struct compose_project *p, const char *name, struct stack *ret)
 	stack_volumes_check(p, ret);
 	stack_blobs(p, ret);
 	stack_services(p, ret);
+	stack_relative_read(p, ret);
 	stack_depends_check(p, ret);
 	withheld = stack_text_find(p, ret, COMPOSE_WITHHELD);
 	if (withheld)
@@ -526,7 +527,8 @@ void stack_done(struct stack *s)
 	free(s->name);
 	strs_done(&s->external_networks);
 	strs_done(&s->awaited);
-	strmap_done(&s->relative_binds);
+	free(s->pending.v);
+	LIST_DONE(&s->relative.all, relative_mount_table);
 	LIST_DONE(&s->one_shots, service_spec_table);
 	LIST_DONE(&s->networks, network_spec_table);
 	LIST_DONE(&s->secrets, compose_blob_table);

@@ -33,6 +33,12 @@ bool compose_context_is_path(const char *text);
 /* Returns the NAME in the build context "service:NAME", or NULL for a context of another kind. */
 const char *compose_context_service(const char *text);
 
+/* A mount with a relative source, until all services have been read. */
+struct stack_pending {
+	const struct compose_node *node;
+	size_t service, mount; /* indices */
+};
+
 struct stack {
 	char *name;
 	LIST_OF(struct network_spec) networks;
@@ -44,7 +50,8 @@ struct stack {
 	struct strs awaited; /* services whose completion another one waits for */
 	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
 	LIST_OF(struct stack_build) builds;
-	struct strmap relative_binds; /* see struct compose_reading */
+	LIST_OF(struct stack_pending) pending;
+	struct relative_mounts relative; /* relative_sources_settle() completes their mounts */
 };
 
 /*

@@ -44,6 +44,8 @@ bool stack_secret_is_for_builds(const struct compose_project *p, const char *key
 void stack_positions(struct compose_project *p, const struct stack *s, struct compose_reading *ret);
 
 void stack_services(struct compose_project *p, struct stack *s);
+/* Ships or resolves the relative bind sources of all services, and lists them in s->relative. */
+void stack_relative_read(struct compose_project *p, struct stack *s);
 /* Sorts the service's unordered lists. Call it once the spec is complete. */
 void stack_service_order(struct service_spec *s);
 /* Reads `build`, and names the service's image if it has none. */

@@ -28,6 +28,7 @@ static TABLE_DEFINE(compose_unpacked, compose_unpacked_fields);
 static const struct field compose_packed_fields[] = {
 	FIELD_STRMAP(struct compose_packed, 0, digests, "Digests", FIELD_OMIT),
 	FIELD_STRMAP(struct compose_packed, 0, errors, "Errors", FIELD_OMIT),
+	FIELD_STRS(struct compose_packed, 0, absent, "Absent", FIELD_OMIT),
 };
 TABLE_DEFINE(compose_packed, compose_packed_fields);
 
@@ -42,6 +43,7 @@ static const struct field compose_source_fields[] = {
 	FIELD_BOOL(T, 0, built, "Built", FIELD_OMIT),
 	FIELD_BOOL(T, 0, ship_files, "ShipFiles", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, shipped, "Shipped", FIELD_OMIT),
+	FIELD_STRMAP(T, 0, states, "RelativeSources", FIELD_OMIT),
 	/* These two must be last. */
 	FIELD_PTR(T, 0, checkout, "Checkout", FIELD_OMIT, compose_checkout),
 	FIELD_PTR(T, 0, packed, "Packed", FIELD_OMIT, compose_packed),
@@ -123,7 +125,7 @@ static const struct field compose_reading_fields[] = {
 	FIELD_LIST(T, 0, positions, "Positions", 0, compose_position),
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
 	FIELD_LIST(T, 0, unpacked, "Unpacked", FIELD_OMIT, compose_unpacked),
-	FIELD_STRMAP(T, 0, relative_binds, "RelativeBinds", FIELD_OMIT),
+	FIELD_LIST(T, 0, relative.all, "RelativeMounts", FIELD_OMIT, relative_mount),
 	FIELD_STRS(T, 0, missing, "Missing", FIELD_OMIT),
 	FIELD_LIST(T, 0, builds, "Builds", FIELD_OMIT, compose_build),
 	FIELD_STRS(T, 0, built_images, "BuiltImages", FIELD_OMIT),

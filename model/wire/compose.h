@@ -8,6 +8,7 @@
 #pragma once
 
 #include "model/swarm/network.h"
+#include "model/value/relative.h"
 
 #define COMPOSE_PROGRAM "shoal-compose"
 #define COMPOSE_DEFAULT_FILE "compose.yaml"
@@ -36,6 +37,7 @@ struct compose_unpacked {
 /* The results of that, by path. */
 struct compose_packed {
 	struct strmap digests, errors;
+	struct strs absent; /* those whose error is that they are missing or an empty directory */
 };
 extern const struct table compose_packed_table;
 
@@ -48,6 +50,7 @@ struct compose_source {
 	char *directory; /* the base of relative paths; without it, relative binds are shipped */
 	bool ship_files; /* they are shipped even with a directory */
 	struct strmap shipped; /* by path, the digests of archives that a manager has already */
+	struct strmap states;  /* by path, one of relative_state_names; it is not stored */
 	bool built;            /* the client builds the images of the `build` sections */
 	struct compose_checkout *checkout; /* borrowed; may be NULL */
 	struct compose_packed *packed;     /* likewise */
@@ -123,7 +126,7 @@ struct compose_reading {
 	LIST_OF(struct compose_position) positions;
 	struct compose_source source; /* the parts that are used, without secret values */
 	LIST_OF(struct compose_unpacked) unpacked; /* if there are any, there are no specs */
-	struct strmap relative_binds; /* by service, one relative source that is not shipped */
+	struct relative_mounts relative;
 
 	/* These are only for a checkout. */
 	struct strs missing; /* files that the reader needs; if there are any, ignore the rest */

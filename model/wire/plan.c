@@ -21,6 +21,7 @@ TABLE_DEFINE(plan_content, plan_content_fields);
 static const struct field plan_request_fields[] = {
 	FIELD_LIST(T, 0, services, "Services", 0, service_spec),
 	FIELD_LIST(T, 0, networks, "Networks", FIELD_OMIT, network_spec),
+	FIELD_LIST(T, 0, relative.all, "RelativeMounts", FIELD_OMIT, relative_mount),
 	FIELD_STRS(T, 0, secrets, "Secrets", FIELD_OMIT),
 	FIELD_STRS(T, 0, configs, "Configs", FIELD_OMIT),
 	FIELD_LIST(T, 0, secret_contents, "SecretContents", FIELD_OMIT, plan_content),

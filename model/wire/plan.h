@@ -7,6 +7,7 @@
 #pragma once
 
 #include "model/swarm/network.h"
+#include "model/value/relative.h"
 
 /* The content that a deploy would send for a secret or config with the label shoal.rotate. */
 struct plan_content {
@@ -26,6 +27,7 @@ struct plan_request {
 	LIST_OF(struct plan_content) secret_contents; /* rotated if they exist and differ */
 	LIST_OF(struct plan_content) config_contents;
 	struct strs remove; /* services to remove */
+	struct relative_mounts relative;
 };
 extern const struct table plan_request_table;
 

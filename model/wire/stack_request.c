@@ -29,6 +29,7 @@ static const struct field stack_request_fields[] = {
 	FIELD_OPT_I64(T, 24, expires, NULL, 0),
 	FIELD_BOOL(T, 25, expire_volumes, NULL, 0),
 	FIELD_U64(T, 26, expired, NULL, 0),
+	FIELD_STRS(T, 27, local_services, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_request, stack_request_fields, TABLE_REST(stack_request));

@@ -27,6 +27,7 @@ struct stack_request {
 	struct strs external_networks;          /* must exist */
 	LIST_OF(struct service_spec) one_shots; /* services that became jobs, as they were before */
 	struct strs built_images;               /* references whose earlier digest is not kept */
+	struct strs local_services;             /* they write to a directory of the caller's node */
 	bool prune, rollback_on_failure;
 	int64_t *expires; /* the lifetime from now in ns; 0 ends an expiry, and NULL keeps it */
 	bool expire_volumes;

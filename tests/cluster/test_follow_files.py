@@ -5,9 +5,10 @@ import re
 import time
 
 import pytest
-from deploylib import deploy, service, succeeds
+from deploylib import deploy, service, shoal, succeeds
 from followlib import NEVER, NO_PROXY, served
 from gitlib import Executable, Link
+from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, answer_of
 from trafficlib import dial, host, node_address
 from waiting import NotYet, check_latency, let_pass, wait_for
@@ -69,13 +70,38 @@ def test_a_pushed_file_is_served_on_three_nodes(swarm, shop):
     check_latency("ship_push_to_served", time.monotonic() - start, 3)
 
 
-def test_a_commit_cannot_ship_a_file_of_the_manager_or_a_directory_for_data(shop):
-    shop.repository.commit({**site("./data:/data", "./etc:/e:ro"), "deploy/data/.gitkeep": "",
+def test_a_commit_cannot_ship_a_file_of_the_manager_or_an_empty_directory(shop):
+    shop.repository.commit({**site("./data:/data:ro", "./etc:/e:ro"), "deploy/data/.gitkeep": "",
                             "deploy/etc": Link("/etc"), "deploy/static/up": Link("../../..")})
     output = shop.follow(NEVER, "--file=deploy/compose.yaml", status=1)
     assert "cannot ship ./static: up is a link that leads outside" in output
     assert "cannot ship ./etc: it does not lead to a file within" in output
     assert "cannot ship ./data: it is empty" in output and "named volume" in output
+
+
+def test_a_directory_for_data_is_one_volume_for_all_commits(swarm, shop):
+    def files(value):
+        db = service(environment={"V": value}, volumes=["./data:/data", "../../files/uploads:/uploads"])
+        return {"deploy/compose.yaml": json.dumps({"services": {"db": db}})}
+
+    def run(script):
+        return wait_for("the task runs", lambda: shoal(swarm, "exec", f"{shop.name}_db.1", "sh", "-c", script).stdout)
+
+    shop.repository.commit({**files("1"), "deploy/data/.gitkeep": ""})
+    assert f"becomes the volume {shop.name}_data-3a6eb079" in shop.follow(NEVER, "--file=deploy/compose.yaml")
+    run("echo rows >/data/a; echo photo >/uploads/b; echo written")
+    assert "the files in ./data are not used" in shop.push({**files("2"), "deploy/data/seed": "1"})[1]
+    assert run("test $V = 2 && cat /data/* /uploads/*") == "rows\nphoto\n"
+
+
+def test_a_directory_keeps_services_and_jobs_on_the_deploying_node(swarm):
+    (swarm.base / "uploads").mkdir()
+    volumes = ["./uploads:/uploads"]
+    services = {"web": service(volumes=volumes, deploy={"replicas": 3}),
+                "job": {"image": IMAGE, "command": "true", "volumes": volumes, "deploy": {"mode": "replicated-job"}}}
+    assert "warning" not in succeeds(deploy(swarm, "homed", services)).stderr
+    nodes = {task["NodeID"] for name in services for task in swarm.tasks("m1", f"homed_{name}")}
+    assert nodes == {swarm.get("m1", "/info")["Swarm"]["NodeID"]}
 
 
 @pytest.mark.parametrize("keys", [{"volumes": ["./site:/www:ro"]}, {"env_file": [{"path": "a", "required": False}]}])
@@ -88,7 +114,7 @@ def test_a_built_service_can_use_files_that_need_another_reading(shop, keys):
 
 def test_a_warning_names_the_flag_if_a_task_can_run_on_another_node(swarm):
     def web(*constraints):
-        return service(volumes=["./conf:/conf"], deploy={"replicas": 0, "placement": {"constraints": constraints}})
+        return service(volumes=["./conf:/conf:ro"], deploy={"replicas": 0, "placement": {"constraints": constraints}})
 
     done = succeeds(deploy(swarm, "binds", {"anywhere": web(), "here": web("node.role==manager")}))
     warning, = [line for line in done.stderr.splitlines() if "--ship-files" in line]

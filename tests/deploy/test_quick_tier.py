@@ -32,6 +32,8 @@ FEATURES = {
     "depends_on": "host/test_stack.py::test_services_wait_for_one_another",
     "exec in any task": "cluster/test_task_exec.py::test_from_any_manager_to_any_node",
     "port forwarding": "cluster/test_task_exec.py::test_a_forwarded_port_reaches_the_loopback_of_a_task",
+    "relative data directories":
+        "host/test_stack_relative.py::test_a_missing_source_is_one_volume_for_every_client",
     "stacks that expire": "host/test_stack_http.py::test_a_stack_expires_with_its_volume",
     "GPUs": "host/test_service_node.py::test_named_and_numbered_are_given_once_and_come_back",
     "devices": "host/test_service_node.py::test_a_permitted_device",

@@ -77,7 +77,7 @@ def test_the_usual_names_are_found(name):
 
 
 @pytest.mark.parametrize("text, message", [
-    ("    volumes: [../site:/www]", "cannot ship ../site: it is outside the repository"),
+    ("    volumes: [../site:/www:ro]", "cannot ship ../site: it is outside the repository"),
     ("secrets: {s: {file: gone}}", "cannot read gone: the commit has no such file"),
     ("    build: ..", "cannot use context in a build from git: .. is outside the repository"),
     ("    build: /srv", "/srv is outside the repository"),

@@ -63,7 +63,9 @@ def test_the_result_does_not_depend_on_the_hosts_files_or_environment(tmp_path, 
 
 def test_bind_sources_are_resolved_only_with_the_requests_directory_and_home():
     text = WEB + "    volumes:\n    - ./a:/a\n    - ~/b:/b\n    - {type: bind, source: ../c, target: /c}\n    - /d:/d\n"
-    assert [e["Line"] for e in read(text)["Errors"]] == [5, 6, 7]
+    assert [e["Line"] for e in read(text)["Errors"]] == [6]
+    assert [(m["Path"], m["State"]) for m in read(text.replace("~", ""))["RelativeMounts"]] == [
+        ("a", "missing"), ("../c", "missing")]
     first = read(text, Directory="/srv/app/", Variables={"HOME": "/home/me"})
     assert {m["Source"] for m in container(first)["Mounts"]} == {"/srv/app/a", "/home/me/b", "/srv/c", "/d"}
     assert read_source(first["Source"]) == first

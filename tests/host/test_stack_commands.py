@@ -82,7 +82,7 @@ def test_a_stack_has_versions_until_it_is_removed(swarm, project):
                                              "Creating config app_logo", "Creating service app_web"]
     assert first.stderr.count("build is ignored") == 1
     before = container(swarm, "app_web")
-    assert before["Env"] == ["A=1", "B=it's"] and before["Mounts"][0]["Source"] == str(project / "data")
+    assert before["Env"] == ["A=1", "B=it's"] and before["Mounts"][0]["Source"] == "app_data-3a6eb079"
     for _ in range(2):
         assert deploy(swarm.host, project, "app", A="2").stdout.startswith("Updating service app_web (id: ")
     assert swarm("stack", "rollback", "-d", "app").startswith("Updating service app_web")

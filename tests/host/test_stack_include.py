@@ -20,7 +20,7 @@ def config(tmp_path):
     return run
 
 
-DB = "name: other\nservices: {db: {image: 'db:$A$B', volumes: ['./d:/d'], environment: [B]}}\nvolumes: {v: }"
+DB = "name: other\nservices: {db: {image: 'db:$A$B', volumes: ['./d:/d:ro'], environment: [B]}}\nvolumes: {v: }"
 
 
 def test_an_included_file_has_its_own_directory_and_variables(config):

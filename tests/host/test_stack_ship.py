@@ -4,7 +4,6 @@ import base64
 import contextlib
 import hashlib
 import io
-import itertools
 import json
 import os
 import re
@@ -17,66 +16,12 @@ import time
 import needs
 import pytest
 import scopelib
-from enginelib import IMAGE
-from shoaldlib import BUILD
+from stackdirlib import SHOAL, Stack, compose
 from waiting import check_latency
 
 pytestmark = needs.ENGINE
-SHOAL = BUILD / "bin/shoal"
-NAMES = (f"ship{i}" for i in itertools.count())
 LIMIT_SHIP_SOURCES = 100
 LIMIT_SHIP_BYTES = 512 << 20
-
-
-def compose(replicas=0, **volumes):
-    """Returns a Compose file with one service for each list of mounts. The first of them is on line 3."""
-    keys = {"image": IMAGE, "command": ["sleep", "9999"], "stop_grace_period": "0s",
-            "deploy": {"replicas": replicas, "update_config": {"monitor": "100ms"}}}
-    return "services:\n" + "".join(f"  {name}:\n    {json.dumps({**keys, 'volumes': mounts})}\n"
-                                   for name, mounts in volumes.items())
-
-
-class Stack:
-    """A stack with a directory, and a token that is limited to it and has no grants."""
-
-    def __init__(self, host, directory):
-        self.host, self.directory, self.name = host, directory, next(NAMES)
-        self.admin, self.caller = scopelib.Caller(host, path=host.sock), host.caller("deploy", self.name)
-        self.path = f"/stacks/{self.name}"
-
-    def write(self, files):
-        for path, text in files.items():
-            (self.directory / path).parent.mkdir(parents=True, exist_ok=True)
-            (self.directory / path).write_text(text)
-
-    def shoal(self, *args, status=0):
-        done = subprocess.run([SHOAL, "-H", f"unix://{self.host.sock}", *args], text=True,
-                              capture_output=True, timeout=120, check=False)
-        assert done.returncode == status, (done.stdout, done.stderr)
-        return done.stdout + done.stderr
-
-    def arguments(self, command, *flags):
-        return "stack", command, "-c", str(self.directory / "compose.yaml"), *flags, self.name
-
-    def deploy(self, *flags, status=0):
-        return self.shoal(*self.arguments("deploy", "--resolve-image=never", "-q", *flags), status=status)
-
-    def put(self, body, status=200, query=""):
-        got, text = self.caller.ask("PUT", f"{self.path}?resolve-image=never&progress=0&{query}", body)
-        assert got == status, text
-        return json.loads(text)
-
-    def mounts(self, service="web"):
-        return self.admin.get(f"/services/{self.name}_{service}")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]
-
-    def tasks(self, service):
-        return [task["ID"] for task in self.admin.get("/tasks", service=[f"{self.name}_{service}"])]
-
-    def run(self, script, status=0):
-        return self.shoal("exec", f"{self.name}_web.1", "sh", "-c", script, status=status)
-
-    def stores(self, digest):
-        return self.caller.get(f"{self.path}/files?digest={digest}")["Stored"]
 
 
 @pytest.fixture(scope="module")
@@ -130,15 +75,14 @@ def test_a_writable_bind_is_shipped_only_if_the_file_marks_it_as_read_only(stack
     stack.write(files)
     stack.deploy()
     advice = f"to keep its data, mount the absolute path {stack.directory / 'data'}"
-    assert advice in stack.deploy("--ship-files", status=1)
+    assert "Uploading" not in stack.deploy("--ship-files")
     assert advice in stack.put({"Files": files}, 400)["message"]
     assert stack.mounts()[0]["Type"] == "bind"
     stack.write({"compose.yaml": compose(web=["./data:/data:ro"])})
     stack.deploy("--ship-files")
     stack.write(files)
     assert not stack.put({"Files": files}, query="dry-run=1")["Plan"]["Services"][0].get("Changes")
-    plan = json.loads(stack.shoal(*stack.arguments("plan", "--resolve-image=never", "--ship-files", "--format=json"))
-                      .partition("warning:")[0])
+    plan = json.loads(stack.shoal(*stack.arguments("plan", "--resolve-image=never", "--ship-files", "--format=json")))
     assert not plan["Services"][0].get("Changes") and stack.mounts()[0]["ReadOnly"]
 
 
@@ -200,8 +144,8 @@ def test_the_stored_source_has_no_content_and_deploys_the_same_files(stack):
 
 
 @pytest.mark.parametrize("mount, files, message", [
-    ("./data:/d", {}, "if it is meant for data, use a named volume"),
-    ("./data:/d", {"data/.gitkeep": ""}, "if it is meant for data, use a named volume"),
+    ("./data:/d:ro", {}, "if it is meant for data, use a named volume"),
+    ("./data:/d:ro", {"data/.gitkeep": ""}, "if it is meant for data, use a named volume"),
     ("./a:/a:ro", {"a/.wh.b": "1"}, ".wh.b starts with .wh."),
     ("./a:/a:rshared", {"a/b": "1"}, "the propagation rshared needs a path of the node")])
 def test_what_cannot_be_shipped_is_refused_at_its_line(stack, mount, files, message):
