@@ -338,15 +338,31 @@ host_release() {
 	clean_host
 }
 
-# Deletes the settings, images, volumes and swarm state.
+# What the daemon creates in its data root, except `volumes`.
+DATA_FILES='audit build-cache clock-history containers engine-id engine.lock git images.lock ingest init-layer layers
+last-layer log-archive overlays plugins proxy-log restic swarm trash'
+DATABASES='containers.db images.db networks.db'
+
+# Deletes the settings, images, containers, logs and swarm state. Volumes and files of others stay.
 data_purge() {
 	refuse_live
 	unmount /var/lib/shoal
-	rm -rf /etc/shoal
-	if [ -d /var/lib/shoal ]; then # which may be a disk of its own, and stays then
-		find /var/lib/shoal -xdev -mindepth 1 -delete
-		rmdir /var/lib/shoal 2>/dev/null || true
+	say "deleting $SETTINGS, and the images, containers, logs and swarm state in /var/lib/shoal"
+	rm -f "$SETTINGS" "$SETTINGS.new"
+	for name in $DATA_FILES; do
+		rm -rf --one-file-system "/var/lib/shoal/${name:?}"
+	done
+	for name in $DATABASES; do
+		rm -f "/var/lib/shoal/$name" "/var/lib/shoal/$name-wal" "/var/lib/shoal/$name-shm" "/var/lib/shoal/$name-journal"
+	done
+	rmdir /var/lib/shoal/volumes /var/lib/shoal /etc/shoal 2>/dev/null || true # unless they have files, or are disks
+	if [ -d /var/lib/shoal/volumes ]; then
+		say "kept the volumes in /var/lib/shoal/volumes; a new installation uses them. Delete that directory to erase them"
 	fi
+	for directory in /var/lib/shoal /etc/shoal; do
+		others=$(find "$directory/" -mindepth 1 -maxdepth 1 ! -path /var/lib/shoal/volumes -printf ' %f' 2>/dev/null) || true
+		[ -z "$others" ] || say "kept other files in $directory:$others"
+	done
 	if getent group shoal >/dev/null; then
 		groupdel shoal || true
 	fi

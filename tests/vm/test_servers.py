@@ -132,7 +132,7 @@ def requests_to(servers, server):
 def install_previous_release(servers):
     a, b = servers.both
     a.sh(f"""mkfs.ext4 -q {vmservers.SECOND_DISK}; mkdir /var/lib/shoal
-             echo {vmservers.SECOND_DISK} /var/lib/shoal ext4 defaults,nofail 0 2 >>/etc/fstab
+             echo {vmservers.SECOND_DISK} /var/lib/shoal ext4 nofail,x-systemd.device-timeout=infinity 0 2 >>/etc/fstab
              systemctl daemon-reload; mount /var/lib/shoal""")
     servers.on_both(lambda server: server.sh(
         "dpkg --install /shoal/previous.deb; shoal load -i /shoal/image.tar; shoal volume create -o type=nfs "

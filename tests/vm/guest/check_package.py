@@ -44,6 +44,13 @@ def files():
     return run("find", "/", *apart, "-iname", "*shoal*", "-print").splitlines()
 
 
+def volumes_delete():
+    """Deletes the volumes that a purge has left, and the data root, which must have nothing else."""
+    if DATA.exists():
+        run("rm", "-r", str(DATA / "volumes"))
+        DATA.rmdir()
+
+
 def check_an_upgrade():
     """The daemon is a new one and has an operator's settings; its containers have not noticed."""
     SETTINGS.write_text('{"labels": ["place=cellar"]}\n', encoding="ascii")
@@ -81,6 +88,8 @@ check_a_removal.seconds = 500
 def check_a_purge():
     """With volumes, containers that run, and the node's part in its swarm, if it is in one."""
     run("dpkg", "--purge", "shoal", seconds=200)
+    assert read(DATA / "volumes/tools/_data/note") == "kept"
+    volumes_delete()
     assert (at_work(), files()) == ([], [])
     assert "shoal" not in read("/etc/group")
     nothing_failed()

@@ -12,7 +12,7 @@ import time
 
 import check_debian
 from check_debian import DATA, IMAGE, install, nothing_failed, published, run, shoal
-from check_package import SETTINGS, at_work, daemon, files, running
+from check_package import SETTINGS, at_work, daemon, files, running, volumes_delete
 
 TREE = pathlib.Path("/shoal/unpacked")
 
@@ -33,6 +33,7 @@ def start_web():
 
 def purge():
     run("dpkg", "--purge", "shoal", seconds=200)
+    volumes_delete()
     assert (at_work(), files()) == ([], [])
 
 
