@@ -23,7 +23,8 @@ char *fstab_read(void);
 bool fstab_has(const char *fstab, const char *path);
 /*
  * Returns -EAGAIN if a disk at or above the absolute `path` is not mounted, and otherwise 0. It
- * follows symbolic links, even those whose target is missing. It opens no descriptor.
+ * follows symbolic links, even those whose target is missing. It opens no descriptor. It triggers
+ * an automount of /etc/fstab, but after a failure not again for LIMIT_AUTOMOUNT_PAUSE_MS.
  */
 int disk_check(const char *fstab, const char *path, struct err *e);
 /* Like disk_check(), for `dir` and for each of the `n` relative paths below it. */

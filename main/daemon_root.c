@@ -63,12 +63,18 @@ static int replacement_check(struct daemon_root *r, struct err *e)
 		       r->notice);
 }
 
+static int root_disks_check(const struct daemon_root *r, struct err *e)
+{
+	auto_free char *fstab = fstab_read();
+
+	return disk_check_below(fstab, r->path, parts, ARRAY_LEN(parts), e);
+}
+
 static void root_check_run(struct job *j)
 {
 	struct daemon_root *r = container_of(j, struct daemon_root, check);
-	auto_free char *fstab = fstab_read();
 
-	j->status = disk_check_below(fstab, r->path, parts, ARRAY_LEN(parts), &j->err);
+	j->status = root_disks_check(r, &j->err);
 	if (j->status == 0)
 		j->status = replacement_check(r, &j->err);
 	if (j->status == 0) {
@@ -230,6 +236,8 @@ int daemon_root_claim(struct daemon_root *r, struct err *e)
 		rc = e->code;
 	if (rc == 0)
 		rc = claimed_add(volumes, e);
+	if (rc == 0) /* until it was held open, an automount could expire and then fail */
+		rc = root_disks_check(r, e);
 	if (rc == 0 && r->unrecorded)
 		rc = root_users_record(r->path, r->exec_root, e);
 	if (rc < 0)

@@ -237,17 +237,21 @@ static int call_look_up(struct call *c)
 		if (rc == 0)
 			rc = call_step(c);
 	}
-	/* Only a lookup of the whole path triggers an automount on the way. */
-	if (rc == LOOKUP_FAILED)
-		(void)syscall(SYS_statx, AT_FDCWD, c->path, AT_STATX_FORCE_SYNC, STATX_MODE, &st);
-	else if (rc == 0)
+	if (rc == 0)
 		(void)syscall(SYS_statx, l.fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE,
 			      &st);
 	lookup_move(&l, -1, NULL);
 	free(l.left);
 	/* The check looks the path up again, which most paths can be spared. */
-	if ((rc == LOOKUP_FAILED || (rc == 0 && l.listed)) && call_step(c) == 0)
-		rc = disk_check(c->fstab, c->path, &c->err);
+	if ((rc == LOOKUP_FAILED || (rc == 0 && l.listed)) && call_step(c) == 0 &&
+	    disk_check(c->fstab, c->path, &c->err) < 0)
+		return -EAGAIN;
+	/*
+	 * Only a lookup of the whole path triggers an automount on the way. It follows the check,
+	 * which limits the attempts on those of /etc/fstab.
+	 */
+	if (rc == LOOKUP_FAILED)
+		(void)syscall(SYS_statx, AT_FDCWD, c->path, AT_STATX_FORCE_SYNC, STATX_MODE, &st);
 	return MIN_OF(rc, 0);
 }
 

@@ -170,6 +170,24 @@ def test_waiting_daemon_ends_on_sigterm_and_starts_once_fstab_is_corrected(host)
 
 
 @slow
+@pytest.mark.parametrize("point", ["mnt/disk", "disk-link"])
+def test_a_mount_point_that_fstab_names_through_a_link_is_waited_for(host, point):
+    real = host.root / "var/mnt/disk"
+    (real / "db").mkdir(parents=True)
+    (host.disk() / "db").mkdir()
+    (host.root / "mnt").symlink_to("var/mnt")
+    (host.root / "disk-link").symlink_to(real)
+    host.fstab(host.root / point)
+    host.start()
+    host.load_image()
+    run = ("run", "--rm", "--network=none", f"--volume={host.root}/mnt/disk/db:/data", IMAGE, "touch", "/data/written")
+    assert f"the disk at {real} is not mounted" in shoal(host, *run, fails=True)
+    host.mount(real)
+    shoal(host, *run)
+    assert (host.disk() / "db/written").exists()
+
+
+@slow
 def test_old_copy_under_the_mount_point_is_used_only_on_request(host):
     host.start()
     host.call("POST", "/volumes/create", {"Name": "old"})
