@@ -631,6 +631,7 @@ struct swarm *swarm_open(const struct swarm_config *config)
 				    .recover = swarm_recover_begin,
 				    .restore = swarm_restore_begin,
 				    .unlock = swarm_unlock};
+	engine_services_attach(config->engine, swarm_volumes_unused, s);
 	swarm_resume(s);
 	return s;
 }
@@ -647,6 +648,7 @@ void swarm_unref(struct swarm *s)
 
 	if (--s->refs > 0)
 		return;
+	engine_services_attach(s->config.engine, NULL, NULL);
 	swarm_state_done(&s->state);
 	swarm_agent_free(s->agent);
 	free(s->cert);

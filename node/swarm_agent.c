@@ -396,6 +396,23 @@ static void on_volume_results(void *arg, const struct volume_results *r)
 	session_client_volumes(((struct swarm *)arg)->session, r);
 }
 
+void swarm_volumes_unused(void *arg, const struct strs *names, engine_volumes_selected done,
+			  void *done_arg)
+{
+	struct swarm *s = arg;
+	struct err e = ERR_INIT;
+
+	if (s->phase == SWARM_INACTIVE) {
+		done(done_arg, names, NULL);
+	} else if (s->session) {
+		session_client_volumes_unused(s->session, names, done, done_arg);
+	} else {
+		(void)err_set(&e, -ENOTCONN, "this node's state in the swarm is \"%s\"",
+			      swarm_phase_local_state(s->phase));
+		done(done_arg, NULL, &e);
+	}
+}
+
 static void on_senders_expected(void *arg, bool expected)
 {
 	swarm_listener_expect(arg, EXPECT_SENDER, expected);

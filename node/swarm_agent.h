@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_volume_use.h"
 #include "model/wire/session.h"
 
 struct swarm;
@@ -28,3 +29,6 @@ bool swarm_agent_is_connected(const struct swarm *s);
 /* Returns why the last attempt to open a session failed. The code is 0 if it did not. */
 const struct err *swarm_agent_refusal(const struct swarm *s);
 void swarm_describe(struct swarm *s, struct session_open *ret);
+/* Implements engine_services_query. `arg` is the swarm. */
+void swarm_volumes_unused(void *arg, const struct strs *names, engine_volumes_selected done,
+			  void *done_arg);

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/wire/volume_order.h"
+#include "model/wire/volume_query.h"
 
 #define REDIAL_MIN_MS 100
 #define REDIAL_MAX_MS 8000
@@ -66,6 +67,7 @@ static void session_established(struct session_client *c)
 	client_state_set(c, CLIENT_OPEN);
 	c->next = 0;
 	session_statuses_resend(c);
+	session_query_send(c);
 	c->config.ops->connected(c->config.arg, true);
 }
 
@@ -403,6 +405,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 	case SESSION_VOLUMES:
 		volume_orders_read(c, f);
 		break;
+	case SESSION_VOLUME_QUERY:
+		session_query_read(c, f);
+		break;
 	case SESSION_SHARE:
 		order_read(c, f);
 		break;
@@ -658,6 +663,8 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_init(config->loop, &c->leave);
 	(void)uv_timer_init(config->loop, &c->listen);
 	(void)uv_timer_init(config->loop, &c->resync);
+	(void)uv_timer_init(config->loop, &c->query_timer);
+	c->query_timer.data = c;
 	c->resync.data = c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
 	c->manager_probe = (struct manager_probe){.responded = manager_probe_responded, .arg = c};
 	/* Start at random, so that nodes fail over to different managers. */
@@ -666,7 +673,7 @@ struct session_client *session_client_new(const struct session_client_config *co
 	(void)uv_timer_start(&c->beat, beat_fire, c->heartbeat_ms, c->heartbeat_ms);
 	dialer_start(&c->dialer, config->hub, &dialer_ops_of_session, c);
 	dialer_set_backoff(&c->dialer, REDIAL_MIN_MS, REDIAL_MAX_MS);
-	c->handles = 6;
+	c->handles = 7;
 	return c;
 }
 
@@ -705,6 +712,8 @@ void session_client_close(struct session_client *c, void (*done)(void *arg), voi
 	uv_close((uv_handle_t *)&c->leave, session_timer_closed);
 	uv_close((uv_handle_t *)&c->listen, session_timer_closed);
 	uv_close((uv_handle_t *)&c->resync, session_timer_closed);
+	uv_close((uv_handle_t *)&c->query_timer, session_timer_closed);
+	session_queries_fail(c);
 	manager_probe_stop(&c->manager_probe);
 	dialer_close(&c->dialer, session_dialer_closed);
 }

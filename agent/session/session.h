@@ -112,6 +112,14 @@ void session_client_usage(struct session_client *c, const struct usage_report *r
 void session_client_registrations(struct session_client *c, const struct registration_requests *w);
 /* Sends results, or drops them without a session. The caller repeats them in the next one. */
 void session_client_volumes(struct session_client *c, const struct volume_results *r);
+/*
+ * Selects those of the sorted `names` that no service mounts. Calls `done` once, with NULL and the
+ * error if no manager responds within LIMIT_VOLUME_QUERY_MS or the client closes.
+ */
+void session_client_volumes_unused(struct session_client *c, const struct strs *names,
+				   void (*done)(void *arg, const struct strs *unused,
+						const struct err *e),
+				   void *arg);
 /* Sends a report, or drops it without a session. Returns -ENOTSUP if the manager is too old. */
 int session_client_share(struct session_client *c, const struct share_report *r);
 /* Sends a note. Returns -ENOTCONN without a session, or -ENOTSUP if the manager is too old. */

@@ -47,7 +47,10 @@ struct session_client {
 	uint64_t assigned_version; /* the store version of the latest assignments or routes */
 	struct proxy_update proxy; /* the frames of an unfinished update */
 	struct pending *pending;
-	uint64_t reported_ms; /* when statuses were last sent */
+	uint64_t reported_ms;         /* when statuses were last sent */
+	struct unused_query *queries; /* for unused volumes */
+	uint64_t query_id;            /* of the first one's outstanding message */
+	uv_timer_t query_timer;
 	unsigned handles;
 	bool reports_failures; /* the manager reports batches that fail; see struct session_open */
 	bool may_withdraw;     /* the manager supports withdrawal */
@@ -73,3 +76,11 @@ bool session_frame_read(struct session_client *c, const struct frame_view *f, co
 void session_statuses_resend(struct session_client *c);
 void session_taken_read(struct session_client *c, const struct frame_view *f);
 void session_statuses_free(struct session_client *c);
+
+/* ---- session_volume_query.c ---- */
+
+/* Sends the outstanding message, if there is one and the session is open. */
+void session_query_send(struct session_client *c);
+void session_query_read(struct session_client *c, const struct frame_view *f);
+/* Completes all queries with an error. */
+void session_queries_fail(struct session_client *c);

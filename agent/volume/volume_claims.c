@@ -23,6 +23,7 @@ struct volume_claims {
 	struct volume_claim *first;
 	unsigned transfers;
 	char *unrecorded; /* the directory of a container without a record, or NULL */
+	struct service_claims services;
 };
 
 struct volume_claims *volume_claims_new(void)
@@ -47,6 +48,11 @@ int volume_claims_check_known(const struct volume_claims *c, struct err *e)
 		       "containers.db; restore a newer containers.db or delete such directories, "
 		       "and restart the daemon, or remove volumes by name",
 		       c->unrecorded);
+}
+
+struct service_claims *volume_claims_services(struct volume_claims *c)
+{
+	return &c->services;
 }
 
 /* The caller holds the lock. */

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_volume_use.h"
 #include "base/err.h"
 #include "base/table/table.h"
 
@@ -20,6 +21,13 @@ void volume_claims_free(struct volume_claims *c);
 void volume_claims_unrecorded(struct volume_claims *c, const char *dir);
 /* Returns -EBUSY if there is such a container, because no volume is then known to be unused. */
 int volume_claims_check_known(const struct volume_claims *c, struct err *e);
+
+/* How to find the claims of the swarm's services. Only the event loop uses it. */
+struct service_claims {
+	engine_services_query query; /* or NULL */
+	void *arg;
+};
+struct service_claims *volume_claims_services(struct volume_claims *c);
 
 /* Claims the volume for the new container `id`. Returns -EBUSY during a removal or import. */
 int volume_claims_use(struct volume_claims *c, const char *volume, const char *id, struct err *e);

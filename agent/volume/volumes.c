@@ -23,8 +23,10 @@
 #include "base/file.h"
 #include "base/fs/lookup.h"
 #include "base/id.h"
+#include "base/str.h"
 #include "model/service/mount.h"
 #include "model/value/volume_driver.h"
+#include "model/value/volume_kept.h"
 
 #define T struct volume_usage
 static const struct field volume_usage_fields[] = {
@@ -355,6 +357,34 @@ bool engine_volume_users(struct engine *engine, const char *name, struct strs *r
 	for (const struct multimap_link *user = first; ret && user; user = user->next)
 		strs_add(ret, ((const struct container_entry *)user->object)->id);
 	return claimed || first;
+}
+
+void engine_services_attach(struct engine *engine, engine_services_query query, void *arg)
+{
+	*volume_claims_services(engine->volumes) = (struct service_claims){query, arg};
+}
+
+/* Returns whether it is a kept volume that may have writes which its slot lacks. */
+static bool volume_has_own_writes(const char *name)
+{
+	const char *suffix = volume_kept_suffix(name);
+
+	return suffix && !str_has_prefix(suffix, ".stale-");
+}
+
+void engine_volumes_unused(struct engine *engine, const struct strs *names,
+			   engine_volumes_selected done, void *arg)
+{
+	const struct service_claims *services = volume_claims_services(engine->volumes);
+	CLEANUP(strs_done) struct strs unused = {0};
+
+	STRS_EACH (name, names)
+		if (!engine_volume_users(engine, name, NULL) && !volume_has_own_writes(name))
+			strs_add(&unused, name);
+	if (unused.n && services->query)
+		services->query(services->arg, &unused, done, arg);
+	else
+		done(arg, &unused, NULL);
 }
 
 int64_t volume_bytes(const char *dir)

@@ -1,11 +1,13 @@
 /*
  * Handlers for /volumes: list, create, inspect, remove and prune.
  *
- * The engine does the work in jobs. As in Docker, a prune leaves the volumes of plugins alone.
+ * The engine does the work in jobs. As in Docker, a prune leaves the volumes of plugins alone. A
+ * volume is dangling if it is unused as engine_volumes_unused() defines it.
  */
 #include <string.h>
 
 #include "agent/engine/engine_plugins.h"
+#include "agent/engine/engine_volume_use.h"
 #include "agent/engine/engine_volumes.h"
 #include "api/engine_api.h"
 #include "api/error.h"
@@ -14,6 +16,7 @@
 #include "api/prune.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/manager.h"
 #include "model/value/volume_kept.h"
 #include "model/audit/changes.h"
@@ -31,12 +34,24 @@ static bool volume_is_in_scope(const struct volume *v, const struct strs *stacks
 	       (stack_patterns_match(stacks, stack) && access_name_in_stack(v->name, stack));
 }
 
+/* Explains why engine_volumes_unused() has failed. */
+static void unused_error_set(struct err *ret, const struct err *cause)
+{
+	(void)err_set(ret, cause->code,
+		      "cannot tell which volumes the swarm's services use, because %s; try again "
+		      "when this node can reach a manager that is not older than itself, or remove "
+		      "volumes by name",
+		      err_text(cause));
+}
+
 /* GET /volumes */
 
 struct volume_listing {
 	struct engine *engine;
 	struct filters filters;
 	struct strs stacks;
+	struct volumes found; /* those that pass all filters but "dangling" */
+	struct strs warnings;
 	inventory_ready ready;
 	void *arg;
 };
@@ -47,6 +62,10 @@ static void volume_listing_free(void *data)
 
 	filters_done(&l->filters);
 	strs_done(&l->stacks);
+	LIST_EACH (v, &l->found)
+		table_done(&volume_table, v);
+	free(l->found.v);
+	strs_done(&l->warnings);
 	free(l);
 }
 
@@ -56,38 +75,35 @@ static void volume_listing_fail(struct volume_listing *l, const struct err *e)
 	volume_listing_free(l);
 }
 
-static bool volumes_passes(struct engine *engine, struct filters *f, const struct volume *v)
+static bool volume_passes(struct volume_listing *l, const struct volume *v)
 {
-	bool dangling = false;
-
-	(void)filters_bool(f, "dangling", false, &dangling, NULL);
-	return filters_match(f, "driver", v->driver) && filters_match_name(f, "name", v->name) &&
-	       filters_match_labels(f, "label", &v->labels) &&
-	       (!filters_has(f, "dangling") ||
-		dangling == !engine_volume_users(engine, v->name, NULL));
+	return volume_is_in_scope(v, &l->stacks) &&
+	       filters_match(&l->filters, "driver", v->driver) &&
+	       filters_match_name(&l->filters, "name", v->name) &&
+	       filters_match_labels(&l->filters, "label", &v->labels);
 }
 
-static void volumes_listed(void *arg, int status, const struct volumes *found,
-			   const struct strs *warnings, const struct err *e)
+/* Completes the listing. `unused` is sorted, or NULL without the filter "dangling". */
+static void volume_listing_write(struct volume_listing *l, const struct volumes *found,
+				 const struct strs *warnings, const struct strs *unused)
 {
 	/* The real warnings can name the volumes of other stacks. */
 	char *vague[] = {(char *)"the list may be incomplete; an admin can see why"};
 	const struct strs withheld = {.v = vague, .n = 1};
-	struct volume_listing *l = arg;
 	auto_buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct err why = ERR_INIT;
-	bool any = false;
+	bool any = false, dangling = false;
 
-	if (status < 0) {
-		volume_listing_fail(l, e);
-		return;
-	}
+	(void)filters_bool(&l->filters, "dangling", false, &dangling, NULL);
 	if (l->stacks.n && warnings->n)
 		warnings = &withheld;
 	(void)buf_adds(&json, "{\"Volumes\":[");
 	LIST_EACH (v, found) {
-		if (!volume_is_in_scope(v, &l->stacks) ||
-		    !volumes_passes(l->engine, &l->filters, v))
+		bool is_unused =
+			unused && unused->n &&
+			bsearch(&v->name, unused->v, unused->n, sizeof *unused->v, str_order);
+
+		if (unused ? is_unused != dangling : !volume_passes(l, v))
 			continue;
 		(void)buf_adds(&json, any ? "," : "");
 		(void)json_write(&volume_table, v, &json);
@@ -104,6 +120,44 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 	else
 		inventory_text_ready(&json, l->ready, l->arg);
 	volume_listing_free(l);
+}
+
+static void dangling_selected(void *arg, const struct strs *unused, const struct err *e)
+{
+	struct volume_listing *l = arg;
+	struct err why = ERR_INIT;
+
+	if (unused) {
+		volume_listing_write(l, &l->found, &l->warnings, unused);
+		return;
+	}
+	unused_error_set(&why, e);
+	volume_listing_fail(l, &why);
+}
+
+static void volumes_listed(void *arg, int status, const struct volumes *found,
+			   const struct strs *warnings, const struct err *e)
+{
+	CLEANUP(strs_done) struct strs names = {0};
+	struct volume_listing *l = arg;
+
+	if (status < 0) {
+		volume_listing_fail(l, e);
+		return;
+	}
+	if (!filters_has(&l->filters, "dangling")) {
+		volume_listing_write(l, found, warnings, NULL);
+		return;
+	}
+	LIST_EACH (v, found) {
+		if (!volume_passes(l, v))
+			continue;
+		table_copy(&volume_table, LIST_ADD(&l->found), v);
+		strs_add(&names, v->name);
+	}
+	STRS_EACH (warning, warnings)
+		strs_add(&l->warnings, warning);
+	engine_volumes_unused(l->engine, &names, dangling_selected, l);
 }
 
 void inventory_volumes(struct engine *engine, const char *filters, const struct strs *stacks,
@@ -306,6 +360,18 @@ static void volumes_pruned(void *arg, int status, const struct volumes_removed *
 	api_reply_table(r, 200, &pruned_table, &view);
 }
 
+static void selected_to_prune(void *arg, const struct strs *unused, const struct err *e)
+{
+	struct api_req *r = arg;
+
+	if (unused) {
+		engine_volumes_remove(r->ctx, unused, volumes_pruned, r);
+		return;
+	}
+	unused_error_set(&r->err, e);
+	api_reply_error(r, &r->err);
+}
+
 static void found_to_prune(void *arg, int status, const struct volumes *found, const struct err *e)
 {
 	struct api_req *r = arg;
@@ -326,7 +392,7 @@ static void found_to_prune(void *arg, int status, const struct volumes *found, c
 		if (meant && prune_labels_allow(&r->filters, &v->labels))
 			strs_add(&names, v->name);
 	}
-	engine_volumes_remove(r->ctx, &names, volumes_pruned, r);
+	engine_volumes_unused(r->ctx, &names, selected_to_prune, r);
 	strs_done(&names);
 }
 

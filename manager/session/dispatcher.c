@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
+#include "model/wire/volume_query.h"
 #include "manager/session/sharing.h"
 #include "manager/session/usage.h"
 
@@ -183,6 +184,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		break;
 	case SESSION_VOLUMES:
 		session_volumes_read(s, f);
+		break;
+	case SESSION_VOLUME_QUERY:
+		session_volume_query_read(s, f);
 		break;
 	case SESSION_TRACE:
 		session_trace_read(s, f);

@@ -366,6 +366,8 @@ void session_volumes_read(struct session *s, const struct frame_view *f);
 /* Sends the latest results to the leader, unless it has them. */
 void session_volumes_forward(struct session *s);
 void session_volumes_clear(struct session *s);
+/* Responds with the volumes that no service mounts (model/wire/volume_query.h). */
+void session_volume_query_read(struct session *s, const struct frame_view *f);
 /* Load measurements for autoscaling (dispatcher_measure.c). */
 void measure_service_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur);

@@ -1,15 +1,19 @@
 /*
  * Sends agents their volume orders, and forwards the results (model/wire/volume_order.h).
+ * Also responds to their queries for unused volumes.
  */
 #include <inttypes.h>
 
 #include "base/limits/swarm/stream.h"
+#include "base/limits/swarm/volume_query.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "manager/rules/slot_lease.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/volume_orders.h"
+#include "manager/rules/volume_use.h"
 #include "manager/session/dispatcher_impl.h"
+#include "model/wire/volume_query.h"
 
 static void orders_schedule(void *dispatcher, const char *node)
 {
@@ -196,4 +200,22 @@ void session_volumes_clear(struct session *s)
 	manager_cancel(TAKE_PTR(s->volumes.call));
 	table_free(&volume_results_table, TAKE_PTR(s->volumes.results));
 	s->volumes.unsent = false;
+}
+
+void session_volume_query_read(struct session *s, const struct frame_view *f)
+{
+	struct volume_query query = {0}, response = {0};
+
+	if (!session_is_open(s) || !session_decode(s, f, &volume_query_table, &query))
+		return;
+	if (query.names.n > LIMIT_VOLUME_QUERY_NAMES) {
+		stream_close(s->stream, -EPROTO, "the query names too many volumes");
+	} else {
+		response.id = query.id;
+		volumes_unused_select(manager_store(s->dispatcher->manager), s->node, &query.names,
+				      &response.names);
+		session_send(s, SESSION_VOLUME_QUERY, &volume_query_table, &response);
+	}
+	table_done(&volume_query_table, &query);
+	table_done(&volume_query_table, &response);
 }

@@ -9,6 +9,7 @@
 #include "model/wire/join.h"
 #include "model/wire/usage.h"
 #include "model/wire/volume_order.h"
+#include "model/wire/volume_query.h"
 
 #define UNKNOWN_FIELD 999
 
@@ -29,6 +30,7 @@ const struct message_type message_types[] = {
 	{"trace", STREAM_SESSION, SESSION_TRACE, false, &trace_note_table},
 	{"share", STREAM_SESSION, SESSION_SHARE, false, &share_report_table},
 	{"volumes", STREAM_SESSION, SESSION_VOLUMES, false, &volume_results_table},
+	{"unused", STREAM_SESSION, SESSION_VOLUME_QUERY, false, &volume_query_table},
 	{"leave", STREAM_SESSION, SESSION_LEAVE, false, NULL},
 	{"ticket", STREAM_DATA, DATA_TICKET, true, &data_ticket_table},
 	{"entry", STREAM_DATA, DATA_ENTRY, false, &data_entry_table},

@@ -22,6 +22,7 @@
 #include "api/host/transfers.h"
 #include "base/mem.h"
 #include "node/leader/commit.h"
+#include "agent/engine/engine_volume_use.h"
 #include "sim/daemon/host.h"
 
 /* ---- Volumes ---- */
@@ -37,6 +38,10 @@ const struct strs *engine_volume_drivers(struct engine *e)
 	static const struct strs drivers = {names, 1};
 
 	return &drivers;
+}
+
+void engine_services_attach(struct engine *engine, engine_services_query query, void *arg)
+{
 }
 
 void engine_volume_drivers_watch(struct engine *e, void (*changed)(void *arg), void *arg)

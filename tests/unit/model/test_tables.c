@@ -19,6 +19,7 @@
 #include "model/swarm/service.h"
 #include "model/wire/session.h"
 #include "model/wire/volume_order.h"
+#include "model/wire/volume_query.h"
 #include "model/wire/draining.h"
 #include "model/wire/transfer.h"
 
@@ -27,6 +28,7 @@ static const struct table *const messages[] = {
 	&session_open_table,
 	&volume_orders_table,
 	&volume_results_table,
+	&volume_query_table,
 	&session_welcome_table,
 	&session_status_table,
 	&join_request_table,
