@@ -73,5 +73,11 @@ typedef void (*engine_tag_polled)(void *arg, const char *digest, int64_t wait_s,
  */
 void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
 		      engine_tag_polled done, void *arg);
-/* Aborts a post, a fetch, a change or a poll, and suppresses its `done`. */
+/*
+ * Checks that a pull of `ref` would find an image for this host, and copies its arguments. Calls
+ * `done` later, with the errors of a pull. Returns a handle that is valid until then.
+ */
+void *engine_registry_probe(struct engine *engine, const char *ref, const struct bytes *auth,
+			    engine_done done, void *arg);
+/* Aborts a post, a fetch, a change, a poll or a probe, and suppresses its `done`. */
 void engine_post_cancel(void *handle);

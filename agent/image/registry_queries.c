@@ -32,7 +32,7 @@ struct registry_query {
 	/* For a poll of the tag `ref`. */
 	engine_tag_polled polled;
 	struct registry_head head;
-	/* For a post, or a change of a DNS record. */
+	/* For a post, a change of a DNS record, or a probe of `ref`. */
 	engine_done posted;
 	struct json_post post;
 	struct dns_change change;
@@ -171,6 +171,26 @@ void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes
 	q->polled = done;
 	q->ref = xstrdup(tag);
 	q->job.run = query_poll_run;
+	engine_job_start(engine, &q->job, JOB_THREAD);
+	return q;
+}
+
+static void query_probe_run(struct job *j)
+{
+	struct registry_query *q = container_of(j, struct registry_query, job);
+
+	j->status = registry_probe(q->pulls->registry, q->ref, &q->login, &q->cancel, &j->err);
+}
+
+void *engine_registry_probe(struct engine *engine, const char *ref, const struct bytes *auth,
+			    engine_done done, void *arg)
+{
+	struct registry_query *q = query_new(engine, NULL, arg);
+
+	engine_login_read(auth, &q->login);
+	q->posted = done;
+	q->ref = xstrdup(ref);
+	q->job.run = query_probe_run;
 	engine_job_start(engine, &q->job, JOB_THREAD);
 	return q;
 }

@@ -60,7 +60,9 @@ struct verify {
 	struct engine_attach *attach;
 	uv_timer_t timer;
 	int64_t began_ns;   /* monotonic; when the present wait or measurement began */
+	int64_t ready_ns;   /* monotonic; when the container first passed its probes, or 0 */
 	int64_t command_ns; /* monotonic; when the command may run next */
+	bool command_passed;
 };
 
 /* Returns the duration of one of the limits, which tests shorten. */
@@ -260,53 +262,70 @@ static char *registry_image_name(const struct verify *v)
 }
 
 /* Only a definite response counts, because a node need not be able to reach the registry. */
-static void verify_on_registry(void *arg, const char *digest, int64_t wait_s, const struct err *e)
+static void verify_on_registry(void *arg, int status, const struct err *e)
 {
 	struct verify *v = arg;
 	auto_free char *image = registry_image_name(v);
 
 	v->query = NULL;
 	buf_reset(&v->output);
-	if (e && e->code == -ENOENT)
+	if (status == -ENOENT)
 		(void)err_set(
-			&v->err, -ENOENT,
+			&v->err, status,
 			"the application has started, but its registry no longer has image "
 			"%.300s, which a new server needs; push it again, or update the service",
+			image);
+	else if (status == -EACCES)
+		(void)err_set(
+			&v->err, status,
+			"the application has started, but its registry denies access to "
+			"image %.250s, which a new server needs; push it again, or log in and "
+			"update the service with --with-registry-auth",
 			image);
 	verify_finish(v);
 }
 
-/* Records the last check, which may be NULL, and asks the image's registry whether it has it. */
-static void verify_succeed(struct verify *v, const char *check)
+/* Records the checks that the container has passed, and looks for its image in the registry. */
+static void verify_succeed(struct verify *v, const struct container *c)
 {
 	const struct template *t = &v->x->order.verification->template;
 	auto_free char *image = registry_image_name(v);
 
-	if (check)
-		strs_add(&v->report.checks, check);
+	if (c->health)
+		strs_add(&v->report.checks, VERIFICATION_CHECK_HEALTH);
+	if (c->readiness)
+		strs_add(&v->report.checks, VERIFICATION_CHECK_READINESS);
+	if (v->command_passed)
+		strs_add(&v->report.checks, VERIFICATION_CHECK_COMMAND);
+	if (!v->report.checks.n)
+		strs_add(&v->report.checks, VERIFICATION_CHECK_RUNNING);
 	if (!image) {
 		verify_finish(v);
 		return;
 	}
 	v->pending = true;
-	v->query = engine_tag_poll(v->x->engine, image, &t->spec.container->registry_auth,
-				   verify_on_registry, v);
+	v->query = engine_registry_probe(v->x->engine, image, &t->spec.container->registry_auth,
+					 verify_on_registry, v);
+}
+
+/* Returns whether this many seconds have passed since the container first passed its probes. */
+static bool ready_for(const struct verify *v, int64_t seconds)
+{
+	return clock_mono_ns() - v->ready_ns >= limit_ns(seconds);
 }
 
 static void verify_on_command(void *arg, int status, const struct err *e)
 {
 	struct verify *v = arg;
-	bool probed = v->report.checks.n;
 
 	v->command = NULL;
-	/* Without a probe, only the command tells when the application has started. */
+	/* An application may pass its probes while it still loads its data. */
 	if (status < 0 && !v->err.code &&
-	    (host_is_shutting_down(v) ||
-	     (!probed && verify_elapsed_ns(v) < limit_ns(LIMIT_VERIFICATION_COMMAND_S)))) {
+	    (host_is_shutting_down(v) || !ready_for(v, LIMIT_VERIFICATION_COMMAND_S))) {
 		v->pending = false;
 		v->command_ns = clock_mono_ns() + limit_ns(1);
 	} else if (verify_advances(v, status, "", e)) {
-		verify_succeed(v, VERIFICATION_CHECK_COMMAND);
+		v->command_passed = true;
 	}
 }
 
@@ -355,7 +374,7 @@ static int container_poll(const struct verify *v, const struct container *c, str
 	if (waiting == c->health && waiting->status == HEALTH_UNHEALTHY)
 		return err_set(e, -EIO, "the health check has failed%s%.120s", output ? ": " : "",
 			       str_or_empty(output));
-	if (!v->report.checks.n && verify_elapsed_ns(v) > limit_ns(LIMIT_VERIFICATION_START_S))
+	if (!v->pending && verify_elapsed_ns(v) > limit_ns(LIMIT_VERIFICATION_START_S))
 		return err_set(e, -ETIMEDOUT, "the container was not %s within %d minutes%s%.120s",
 			       waiting == c->health ? "healthy" : "ready",
 			       LIMIT_VERIFICATION_START_S / 60, output ? ": " : "",
@@ -374,20 +393,19 @@ static void verify_on_poll(uv_timer_t *timer)
 		verify_fail(v, &e);
 	if (rc <= 0 || v->pending || clock_mono_ns() < v->command_ns)
 		return;
-	if (c->health || c->readiness || v->x->order.command)
+	if (!v->ready_ns) {
+		v->ready_ns = clock_mono_ns();
+		if (c->health || c->readiness)
+			v->report.start_ns = verify_elapsed_ns(v);
+	}
+	if (v->x->order.command && !v->command_passed) {
 		v->report.start_ns = verify_elapsed_ns(v);
-	strs_done(&v->report.checks);
-	if (c->health)
-		strs_add(&v->report.checks, VERIFICATION_CHECK_HEALTH);
-	if (c->readiness)
-		strs_add(&v->report.checks, VERIFICATION_CHECK_READINESS);
-	if (v->x->order.command)
 		command_run(v, c);
-	else if (v->report.checks.n)
-		verify_succeed(v, NULL);
-	else if (verify_elapsed_ns(v) >=
-		 v->report.start_ns + limit_ns(LIMIT_VERIFICATION_RUNNING_S))
-		verify_succeed(v, VERIFICATION_CHECK_RUNNING);
+	} else if (ready_for(v, LIMIT_VERIFICATION_RUNNING_S)) {
+		verify_succeed(v, c);
+	} else {
+		verify_report_step(v, "checking that the container keeps running");
+	}
 }
 
 /* ---- The container ---- */

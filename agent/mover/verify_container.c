@@ -246,7 +246,7 @@ static void labels_isolate(struct strmap *labels)
 			strmap_set(labels, label->key, label->value);
 }
 
-/* Leaves only the loopback interface, to which the names of the container and its service lead. */
+/* Leaves only the loopback interface, to which the container's names and aliases lead. */
 static void network_isolate(const struct volume_order *o, struct container_create *c)
 {
 	const char *name = o->service_name;
@@ -264,6 +264,10 @@ static void network_isolate(const struct volume_order *o, struct container_creat
 	if (str_is_set(o->stack) && str_has_prefix(name, o->stack) && name[strlen(o->stack)] == '_')
 		*LIST_ADD(&c->host.extra_hosts) =
 			xasprintf("%s:127.0.0.1", name + strlen(o->stack) + 1);
+	LIST_EACH (network, &o->verification->template.spec.networks)
+		STRS_EACH (alias, &network->aliases)
+			if (*alias && !strpbrk(alias, ":= \t\r\n")) /* a host name has none */
+				*LIST_ADD(&c->host.extra_hosts) = xasprintf("%s:127.0.0.1", alias);
 }
 
 /* Returns the task that the container stands for. It borrows from the order. */

@@ -4,9 +4,8 @@
 #pragma once
 
 #define LIMIT_VERIFICATION_START_S 3600 /* time for the container to become healthy and ready */
-#define LIMIT_VERIFICATION_RUNNING_S 10 /* how long one without any check must keep running */
-/* Without a health check or probe, a failing command is repeated for this long. */
-#define LIMIT_VERIFICATION_COMMAND_S 60
+#define LIMIT_VERIFICATION_RUNNING_S 10 /* how long it must then keep running */
+#define LIMIT_VERIFICATION_COMMAND_S 60 /* how long a failing command is then repeated */
 
 /* Bytes of the service's template, secrets and configs, which share a frame with other orders. */
 #define LIMIT_VERIFICATION_ORDER (1u << 20)

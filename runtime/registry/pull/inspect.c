@@ -135,3 +135,29 @@ int registry_head(struct registry *r, const char *tag, const struct registry_log
 		return err_set(e, -EINVAL, "the registry's response has no Docker-Content-Digest");
 	return rc < 0 ? rc : 0;
 }
+
+int registry_probe(struct registry *r, const char *text, const struct registry_login *creds,
+		   struct cancel *cancel, struct err *e)
+{
+	auto_ref ref = {0};
+	struct image_platform host;
+	struct repository repo;
+	struct registry_conn *conn;
+	struct manifest m;
+	int rc = image_ref_parse(text, &ref, e);
+
+	if (rc < 0)
+		return rc;
+	image_ref_default_tag(&ref);
+	image_platform_native(&host);
+	repository_open(&repo, r, &ref, creds, false);
+	repo.brief = true;
+	conn = repository_conn(&repo, cancel);
+	rc = manifest_get(&repo, conn, ref.digest ? ref.digest : ref.tag, &host, &m, e);
+	if (rc == 0)
+		manifest_done(&m);
+	registry_conn_free(conn);
+	repository_close(&repo);
+	table_done(&image_platform_table, &host);
+	return rc;
+}

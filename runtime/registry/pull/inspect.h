@@ -34,3 +34,10 @@ struct registry_head {
  */
 int registry_head(struct registry *r, const char *tag, const struct registry_login *creds,
 		  struct cancel *cancel, struct registry_head *ret, struct err *e);
+
+/*
+ * Fetches the manifest that a pull of `ref` would choose for this host. A registry's cleanup can
+ * delete that and leave the index. Errors as for pull_run().
+ */
+int registry_probe(struct registry *r, const char *ref, const struct registry_login *creds,
+		   struct cancel *cancel, struct err *e);

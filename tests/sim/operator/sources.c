@@ -67,7 +67,8 @@ struct revision *revision_of_commit(const char *id)
 /* ---- Polls ---- */
 
 struct git_run {
-	engine_tag_polled polled; /* one of these two is set, until it is cancelled */
+	engine_tag_polled polled; /* one of these three is set, until it is cancelled */
+	engine_done probed;
 	git_done_fn resolved;
 	void *arg;
 };
@@ -83,6 +84,8 @@ static void poll_respond(void *arg)
 	if (run->polled) {
 		(void)snprintf(id, sizeof id, "sha256:%064u", following.tip->release->number);
 		run->polled(run->arg, rc ? NULL : id, 0, &e);
+	} else if (run->probed) {
+		run->probed(run->arg, rc, &e);
 	} else if (run->resolved) {
 		(void)snprintf(id, sizeof id, "%040td", following.tip - following.revisions);
 		run->resolved(run->arg,
@@ -104,6 +107,13 @@ void *wrap_engine_tag_poll(struct engine *engine, const char *tag, const struct 
 			   engine_tag_polled done, void *done_arg)
 {
 	return poll_start((struct git_run){.polled = done, .arg = done_arg});
+}
+
+WRAP(engine_registry_probe);
+void *wrap_engine_registry_probe(struct engine *engine, const char *ref, const struct bytes *auth,
+				 engine_done done, void *done_arg)
+{
+	return poll_start((struct git_run){.probed = done, .arg = done_arg});
 }
 
 static void poll_cancel(void *run)
