@@ -231,6 +231,8 @@ static void backup_save(struct backup *b)
 		strs_add(&args, "--tag=" RESTIC_TAG_RENEWAL);
 	else if (o->by_token)
 		strs_add(&args, "--tag=" RESTIC_TAG_BY_TOKEN);
+	else if (o->manual)
+		strs_add(&args, "--tag=" RESTIC_TAG_MANUAL);
 	STRS_EACH (arg, &b->stamp)
 		strs_add(&args, arg);
 	LIST_EACH (volume, &o->volumes)

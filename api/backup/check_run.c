@@ -217,6 +217,7 @@ struct check_run *check_run_start(struct engine *engine, const struct store *s,
 	table_copy(&repository_table, &c->stored.repository, &r->repository);
 	table_copy(&repository_check_table, &c->stored.check, &r->check);
 	repository_latest_snapshots(s, &c->missing);
+	repository_verified_snapshots(s, &c->missing);
 	image_backups_list(r->images, &c->missing);
 	if (kind == CHECK_ALL_DATA)
 		c->subset = (struct check_subset){1, 1};

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "model/swarm/verification.h"
 
 /* ---- The repository ---- */
 
@@ -58,8 +59,28 @@ static bool snapshot_is_of_service(const struct restic_snapshot *s, const void *
 	return !name || (!s->is_state && str_same(s->service, name));
 }
 
+/* Marks the last verified snapshot of each slot. */
+static void snapshots_mark_verified(const struct store *s, struct restic_snapshots *list)
+{
+	LIST_EACH (snapshot, list) {
+		const struct object *svc =
+			snapshot->is_state ? NULL : store_named(s, KIND_SERVICE, snapshot->service);
+		const struct slot_data *d =
+			svc ? store_slot_data(s, svc->id, snapshot->slot) : NULL;
+		const struct verification_report *report =
+			d ? verification_report_of(d->verification, snapshot->id) : NULL;
+
+		snapshot->verified = report ? report->verified : 0;
+	}
+}
+
 static void snapshots_reply(struct backup_request *b)
 {
+	struct manager *m = api_manager(b->r);
+
+	if (!m)
+		return;
+	snapshots_mark_verified(manager_store(m), &b->snapshots);
 	backup_snapshots_filter(b, snapshot_is_of_service, http_req_arg(b->r->http, "service"));
 	if (b->unreadable.code)
 		http_reply_header(b->r->http, SNAPSHOTS_INCOMPLETE_HEADER,

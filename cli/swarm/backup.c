@@ -241,7 +241,7 @@ int cli_backup_check(struct cli *c, const struct flags *f)
 static const struct column snapshot_columns[] = {
 	{"ID", "ID", true},         {"CreatedAt", "CREATED", true}, {"Name", "SLOT", true},
 	{"Stack", "STACK", false},  {"Volumes", "VOLUMES", true},   {"History", "HISTORY", true},
-	{"SwarmID", "SWARM", true},
+	{"SwarmID", "SWARM", true}, {"Verified", "VERIFIED", true},
 };
 
 static void snapshot_row_fill(json_t *row, const struct restic_snapshot *s, bool whole)
@@ -260,6 +260,7 @@ static void snapshot_row_fill(json_t *row, const struct restic_snapshot *s, bool
 	cell_text(row, "Volumes", buf_text(&volumes));
 	cell_text(row, "History", s->history);
 	cell_take(row, "SwarmID", id_short(s->swarm, whole));
+	cell_text(row, "Verified", s->verified ? "yes" : NULL);
 }
 
 /* Lists the snapshots. If the daemon could not read all, it succeeds but also sets `e`. */

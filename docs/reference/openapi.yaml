@@ -3715,6 +3715,7 @@ components:
         Sequence: {type: integer, description: "A snapshot that was taken later has a higher number, whatever its date."}
         RebuiltFrom: {type: string, description: "Of a state: the swarm that its swarm was rebuilt from."}
         RebuiltAt: {type: string, format: date-time}
+        VerifiedAt: {type: string, format: date-time, description: "Only a slot's last verified snapshot has it."}
         Volumes: {type: array, items: {type: string}}
     RebuildReport:
       type: object

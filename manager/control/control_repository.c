@@ -10,6 +10,7 @@
 #include "manager/rules/maintenance.h"
 #include "manager/rules/repository_check.h"
 #include "manager/rules/repository_keys.h"
+#include "model/swarm/verification.h"
 
 /*
  * Fills the zeroed `ret` with the key records of the repository `given`. `old` is the stored object
@@ -158,6 +159,26 @@ static void run_record(struct repository_run *run, const struct repository_run *
 	run->succeeded = MIN_OF(run->succeeded, run->ended); /* the clock may have been set back */
 }
 
+/* Ensures that no slot is shown as verified by a snapshot that a check has not found. */
+static void verifications_lose(struct control *c, const struct strs *missing)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, c->view, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		struct slot_data *next = NULL;
+
+		STRS_EACH (id, missing) {
+			if (!verification_report_of(d->verification, id))
+				continue;
+			next = next ? next : object_clone(&d->o);
+			verification_forget(next->verification, id);
+		}
+		if (next)
+			changes_update(c->out, &d->o, &next->o, c->now_ns);
+	}
+}
+
 /* A check takes long, so it names its repository by the ID, and not by the object's version. */
 static int check_record(struct control *c, const struct swarm_repository *old,
 			const struct swarm_repository *given, struct err *e)
@@ -174,6 +195,7 @@ static int check_record(struct control *c, const struct swarm_repository *old,
 	repository_still_missing(c->view, &given->check.missing, &result.missing);
 	repository_check_record(&next->check, &result, c->now_ns);
 	image_backups_lose(next->images, &given->check.missing);
+	verifications_lose(c, &given->check.missing);
 	strs_done(&result.missing);
 	if (given->keys.fault && old->keys.checked) /* a new password has cleared `checked` */
 		str_set(&next->keys.fault, given->keys.fault);

@@ -444,6 +444,8 @@ static int backup_build(struct slot_request *x, struct err *e)
 	}
 	slot_backup_begin(b, x->id, x->c->now_ns);
 	b->by_token = access_is_scoped(x->c->token);
+	b->manual = !b->by_token &&
+		    control_feature_check(x->c->view, FEATURE_DATA_DEFAULTS, "", NULL) == 0;
 	return 0;
 }
 

@@ -36,15 +36,14 @@ static void plan_images_read(struct forget_plan *p, const struct store *s)
 }
 
 /*
- * Spares the snapshot that is being verified. It also spares the last one that has passed, while a
- * later one has failed or may fail, because that may be the only one with usable data.
+ * Spares the snapshot that is being verified, and the last one that has passed, which may be the
+ * only one with usable data. That can also be an older one that the latest run was asked for.
  */
 static void plan_verification_read(struct forget_plan *p, const struct slot_verification *v)
 {
 	if (v->running && v->snapshot)
 		strs_add(&p->spared, v->snapshot);
-	if (v->success && v->success->snapshot && (v->scheduled || v->running || v->failure))
-		strs_add(&p->spared, v->success->snapshot);
+	verification_snapshots(v, &p->spared);
 }
 
 void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,

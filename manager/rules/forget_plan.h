@@ -21,7 +21,7 @@ struct forget_plan {
 	char *swarm;
 	int64_t now_ns;
 	LIST_OF(struct forget_slot) slots;
-	struct strs spared;   /* the slots' latest snapshots, and those that restores need */
+	struct strs spared;   /* the slots' latest and verified snapshots, and those in use */
 	struct strmap images; /* the IDs that the store needs or records, with snapshots or "" */
 };
 

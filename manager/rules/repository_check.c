@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "model/swarm/verification.h"
 
 _Static_assert(LIMIT_CHECK_PARTS == 32, "a set of parts is a uint32_t");
 
@@ -80,6 +81,15 @@ void repository_latest_snapshots(const struct store *s, struct strs *ret)
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		if (d->backup && str_is_set(d->backup->snapshot))
 			strs_add(ret, d->backup->snapshot);
+}
+
+void repository_verified_snapshots(const struct store *s, struct strs *ret)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		verification_snapshots(d->verification, ret);
 }
 
 void repository_still_missing(const struct store *s, const struct strs *missing, struct strs *ret)

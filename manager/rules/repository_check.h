@@ -35,6 +35,8 @@ struct check_subset repository_check_subset(const struct repository_check *c, si
 uint32_t check_subset_parts(struct check_subset subset);
 /* Adds the IDs of the slots' and the state's latest snapshots. Some may be abbreviated. */
 void repository_latest_snapshots(const struct store *s, struct strs *ret);
+/* Adds the IDs of the slots' verified snapshots. */
+void repository_verified_snapshots(const struct store *s, struct strs *ret);
 /* Adds those of a check's `missing` snapshots that no later backup has replaced meanwhile. */
 void repository_still_missing(const struct store *s, const struct strs *missing, struct strs *ret);
 /* Returns whether a check has not found this snapshot. `r` and `snapshot` may be NULL. */

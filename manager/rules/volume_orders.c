@@ -279,6 +279,7 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	if (slot_is_wanted((struct slot_ref){x->svc, x->d->slot})) /* or it has no task */
 		o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
 	o->by_token = b->by_token;
+	o->manual = b->manual;
 	o->renews = b->renews;
 	o->stack_life = x->svc->stack_life;
 	repository_add(x);

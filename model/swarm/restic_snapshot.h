@@ -25,6 +25,8 @@
  * cannot displace the others.
  */
 #define RESTIC_TAG_BY_TOKEN "by-token"
+/* An admin has requested the backup. These displace neither a token's nor the scheduled ones. */
+#define RESTIC_TAG_MANUAL "manual"
 /* Shoal has taken it because the volumes were replaced or changed. These displace no others either.
  */
 #define RESTIC_TAG_RENEWAL "renewal"
@@ -63,6 +65,7 @@ struct restic_snapshot {
 	uint32_t boot;     /* 0 if it and the uptime are unknown */
 	uint32_t uptime_s;
 	struct strs needs; /* of a state: the values of those tags */
+	int64_t verified;  /* in the API: when it passed as its slot's last verified one, or 0 */
 };
 
 /* A snapshot that claims to have an image. Only loading it proves that. */

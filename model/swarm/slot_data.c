@@ -108,6 +108,7 @@ static const struct field slot_backup_fields[] = {
 	FIELD_TIME(T, 10, since, NULL, 0),
 	FIELD_U32(T, 11, retries, NULL, 0),
 	FIELD_BOOL(T, 20, by_token, NULL, 0),
+	FIELD_BOOL(T, 75, manual, NULL, 0),
 	FIELD_I64(T, 21, expected, NULL, 0),
 	FIELD_U32(T, 22, early, NULL, 0),
 	FIELD_STR(T, 23, waiting, "Waiting", FIELD_OMIT),
@@ -216,7 +217,7 @@ void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
 	str_set(&b->run, run);
 	b->running = true;
 	str_set(&b->waiting, NULL);
-	b->by_token = b->renews = false;
+	b->by_token = b->manual = b->renews = false;
 	if (b->renewal == RENEWAL_STARTED)
 		b->renewal = RENEWAL_NONE;
 	b->started = now_ns;

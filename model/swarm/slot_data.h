@@ -143,6 +143,7 @@ struct slot_backup {
 	int64_t since;     /* the schedule counts from here */
 	uint32_t retries;  /* attempts that remain for the latest scheduled time */
 	bool by_token;     /* a scoped token has requested the latest run, or may have caused it */
+	bool manual;       /* an admin has requested it */
 	bool renews;       /* the latest run gets RESTIC_TAG_RENEWAL */
 	int64_t expected;  /* when the next run was due, as of the latest scheduled one; or 0 */
 	uint32_t early;    /* the consecutive scheduled runs that have come before that time */

@@ -48,6 +48,32 @@ static const struct field slot_verification_fields[] = {
 #undef T
 TABLE_DEFINE(slot_verification, slot_verification_fields, TABLE_REST(slot_verification));
 
+const struct verification_report *verification_report_of(const struct slot_verification *v,
+							 const char *snapshot)
+{
+	if (v && v->report && str_same(v->report->snapshot, snapshot))
+		return v->report;
+	return v && v->success && str_same(v->success->snapshot, snapshot) ? v->success : NULL;
+}
+
+void verification_snapshots(const struct slot_verification *v, struct strs *ret)
+{
+	const char *last = v && v->success ? v->success->snapshot : NULL;
+
+	if (last)
+		strs_add(ret, last);
+	if (v && v->report && v->report->snapshot && !str_same(v->report->snapshot, last))
+		strs_add(ret, v->report->snapshot);
+}
+
+void verification_forget(struct slot_verification *v, const char *snapshot)
+{
+	if (v->report && str_same(v->report->snapshot, snapshot))
+		table_free(&verification_report_table, TAKE_PTR(v->report));
+	if (v->success && str_same(v->success->snapshot, snapshot))
+		table_free(&verification_report_table, TAKE_PTR(v->success));
+}
+
 void verification_begin(struct slot_verification *v, const char *run, int64_t now_ns)
 {
 	str_set(&v->run, run);

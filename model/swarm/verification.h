@@ -65,6 +65,14 @@ static inline struct slot_verification *slot_verification_of(const struct slot_d
 	return d && d->verification && d->verification->running ? d->verification : NULL;
 }
 
+/* Returns the report by which the snapshot has passed, or NULL. `v` may be NULL. */
+const struct verification_report *verification_report_of(const struct slot_verification *v,
+							 const char *snapshot);
+/* Adds the IDs of the snapshots that have such a report. `v` may be NULL. */
+void verification_snapshots(const struct slot_verification *v, struct strs *ret);
+/* Removes the reports of a snapshot that the repository has lost. */
+void verification_forget(struct slot_verification *v, const char *snapshot);
+
 /* Begins a run, which waits for the controller to give it a node. */
 void verification_begin(struct slot_verification *v, const char *run, int64_t now_ns);
 /* Ends the run without an outcome. */

@@ -55,6 +55,7 @@ static const struct field restic_snapshot_fields[] = {
 	FIELD_U64(T, 0, sequence, "Sequence", FIELD_OMIT),
 	FIELD_STR(T, 0, origin, "RebuiltFrom", FIELD_OMIT),
 	FIELD_TIME(T, 0, rebuilt, "RebuiltAt", FIELD_OMIT),
+	FIELD_TIME(T, 0, verified, "VerifiedAt", FIELD_OMIT),
 	FIELD_U64(T, 0, life, NULL, 0),
 	FIELD_STR(T, 0, series, NULL, 0),
 	FIELD_STRS(T, 0, needs, NULL, 0),

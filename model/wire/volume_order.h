@@ -60,6 +60,7 @@ struct volume_order {
 	uint64_t pause_ms;   /* how long a snapshot may freeze containers */
 	char *command;       /* for `sh -c` in the slot's task, or NULL */
 	bool by_token;       /* the backup gets RESTIC_TAG_BY_TOKEN */
+	bool manual;         /* it gets RESTIC_TAG_MANUAL */
 	bool renews;         /* it gets RESTIC_TAG_RENEWAL */
 	uint64_t stack_life; /* for the backup's RESTIC_TAG_LIFE, or 0 */
 	char *snapshot;

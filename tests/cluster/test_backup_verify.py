@@ -11,7 +11,7 @@ import outside
 import pytest
 from movelib import small_disk
 from proxylib import fetch
-from repositorylib import LONG_S, Repository, fails, ok, shoal, volume_path
+from repositorylib import LONG_S, Repository, fails, ok, shoal, snapshots, volume_path
 from swarmlib import IMAGE
 from waiting import wait_for
 
@@ -157,6 +157,45 @@ def test_a_failure_of_the_application_shows_its_last_lines(swarm, repository):
     db.update("--health-cmd=! ls /data/sick", "--health-interval=200ms", "--health-retries=1")
     assert "the health check has failed: /data/sick" in db.fails()
     assert not db.remains()
+
+
+@pytest.mark.slow
+def test_a_health_check_that_passes_before_the_data_is_loaded_decides_nothing(swarm, repository):
+    # The first health check lets the application go on, so it is always healthy before it has loaded its data.
+    script = f"until [ -e /checked ]; do sleep 0.05; done; sleep 0.2; [ ! -e /data/torn ] || exit 3; {IDLE}"
+    db = Service(swarm, "loading", "--health-cmd=touch /checked", "--health-interval=200ms", script=script)
+    db.update(f"--label-add={COMMAND}=[ -e /tried ] || ! touch /tried")
+    db.back_up()
+    assert "the verification command has passed" in db.passes()
+    db.update(f"--label-rm={COMMAND}")
+    db.exec("sleep 1; touch /data/torn")
+    db.back_up()
+    assert "exited with status 3" in db.fails()
+
+
+@pytest.mark.slow
+def test_the_aliases_of_a_service_lead_to_the_container(swarm, repository):
+    ok(swarm, "m1", "network", "create", "--driver=overlay", "members")
+    db = Service(swarm, "member", "--network=name=members,alias=mongo1", f"--label={COMMAND}=ping -c 1 mongo1")
+    db.back_up()
+    db.passes()
+
+
+@pytest.mark.slow
+def test_the_verified_snapshot_stays_and_is_marked_while_it_exists(swarm, repository):
+    db = Service(swarm, "proven", "--label=shoal.backup.keep=1")
+
+    def marks():
+        return {s["ID"]: s["Verified"] for s in snapshots(swarm, "m1", "proven")}
+
+    verified = db.back_up()
+    db.passes()
+    displaced, latest = db.back_up(), db.back_up()
+    wait_for("the retention", lambda: displaced not in marks(), LONG_S)
+    assert (marks()[verified], marks()[latest]) == ("yes", "")
+    (repository.path / "snapshots" / verified).unlink()
+    wait_for("a check", lambda: shoal(swarm, "m1", "backup", "check").returncode == 0, LONG_S)
+    assert "LastSuccess" not in db.slot()["Verification"]
 
 
 @pytest.mark.slow

@@ -88,7 +88,7 @@ def test_a_restore_and_plain_restic_reproduce_the_files(swarm, repository):
     first, second = saved(repository, "exact")
     assert first["hostname"] == swarm.get("m1", "/swarm")["ID"] and series(first) == series(second)
     named = {re.sub("^(history|stack-life)=.+", r"\1", tag) for tag in series(first)}
-    assert named == {"shoal", "service=exact", "slot=1", "stack=shop", "history", "stack-life"}
+    assert named == {"shoal", "service=exact", "slot=1", "stack=shop", "history", "stack-life", "manual"}
 
 
 @pytest.mark.slow

@@ -118,7 +118,7 @@ interface Slot {
   Backup?: { RunID?: string; Running: boolean; Progress: SlotProgress; SucceededAt?: string; Bytes?: number; Error?: string };
   Verification?: {
     RunID?: string; Running: boolean; Progress: SlotProgress; Activity?: string; Error?: string; Failure?: string;
-    LastSuccess?: { VerifiedAt: string; RestoreDuration: number; StartDuration: number; Checks: string[] };
+    LastSuccess?: { Snapshot: string; TakenAt: string; VerifiedAt: string; RestoreDuration: number; StartDuration: number; Checks: string[] };
   };
   NextVerificationAt?: string;
   Leftovers?: { Kind: string; NodeID: string; Error?: string }[];
@@ -129,7 +129,7 @@ interface RepositoryStatus {
   Repository: { Location: string; Rehearsal?: boolean }; SwarmState: RepositoryRun; SwarmStatePending?: boolean; Prune: RepositoryRun;
   PrunedAt?: string; Check?: RepositoryCheck; AppendOnly?: boolean; Keys?: { Superseded?: string[]; Fault?: string; Error?: string };
 }
-interface Snapshot { ID: string; CreatedAt: string; SwarmID: string; Slot?: number; Stack?: string; History?: string }
+interface Snapshot { ID: string; CreatedAt: string; SwarmID: string; Slot?: number; Stack?: string; History?: string; VerifiedAt?: string }
 
 type Tone = "good" | "warn" | "bad" | "busy" | "idle";
 interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string; code?: string; task?: string; trace?: string }

@@ -58,6 +58,7 @@ function verificationCell({ Backup, Verification: v, NextVerificationAt }) {
   const last = v?.LastSuccess;
   if (!v && !Backup) return note("None");
   return [last ? h("div", null, ago(last.VerifiedAt)) : note("Not verified"),
+    last && note(`Snapshot ${last.Snapshot.slice(0, 8)} of ${date(last.TakenAt)}`),
     last && note(`A recovery takes ${duration(Math.max(1000, (last.RestoreDuration + last.StartDuration) / 1e6))}`),
     last?.Checks.includes("running") && note("Nothing has checked the data"),
     NextVerificationAt && note(`Next: ${date(NextVerificationAt)}`),
@@ -124,8 +125,9 @@ const dryRun = (slot, action, query) => post(slot, action, { ...query, "dry-run"
 async function askRestore(slot, send) {
   /** @param {Snapshot[]} snapshots */
   const choice = snapshots => h("label.field", null, "Snapshot", h("select", { name: "value", required: true },
-    h("option", { value: "" }, "Choose one"), snapshots.map(({ ID, CreatedAt, History, SwarmID }) =>
-      h("option", { value: ID }, `${date(CreatedAt)}: ${ID.slice(0, 8)}, history ${History}, swarm ${SwarmID.slice(0, 8)}`))));
+    h("option", { value: "" }, "Choose one"), snapshots.map(({ ID, CreatedAt, History, SwarmID, VerifiedAt }) =>
+      h("option", { value: ID }, `${date(CreatedAt)}: ${ID.slice(0, 8)}${VerifiedAt ? " (verified)" : ""}, ` +
+        `history ${History}, swarm ${SwarmID.slice(0, 8)}`))));
   /** @type {Leaf[]} */
   const body = [h("p", null, "The task restarts on the snapshot's data, without any later writes. Its present volumes are " +
     "kept under other names."), choice([]), h("p", { role: "status" }, "Listing the snapshots…")];

@@ -160,6 +160,8 @@ void check_snapshot_forget(const struct store *s, const char *id)
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		if ((slot_operation_of(d) && str_same(d->operation->snapshot, id)) ||
 		    (slot_verification_of(d) && str_same(d->verification->snapshot, id)) ||
+		    (d->verification && d->verification->success &&
+		     str_same(d->verification->success->snapshot, id)) ||
 		    (d->backup && str_same(d->backup->snapshot, id)))
 			check_fail(CHECK_SNAPSHOT_IN_USE,
 				   "retention removes snapshot %.8s, which %s needs", id,

@@ -177,6 +177,11 @@ static void retention_spares_the_snapshot_and_waits(void **state)
 	forget_plan_init(&plan, c->store, &(struct strs){0}, c->now);
 	assert_true(strs_has(&plan.spared, OLDER_ID));
 	assert_true(maintenance_repository_is_busy(c->store));
+	stalled = 0;
+	work();
+	forget_plan_done(&plan);
+	forget_plan_init(&plan, c->store, &(struct strs){0}, c->now);
+	assert_true(!data()->verification->running && strs_has(&plan.spared, OLDER_ID));
 }
 
 /* Returns whether retention spares the first snapshot once the slot has recorded another. */
@@ -191,11 +196,11 @@ static bool first_snapshot_is_spared(void)
 	return strs_has(&plan.spared, SNAPSHOT_ID);
 }
 
-static void retention_spares_the_last_good_snapshot_after_a_failure(void **state)
+static void retention_spares_the_last_good_snapshot_also_after_a_failure(void **state)
 {
 	backed_up_swarm_start(YEARLY);
 	(void)verify(NULL);
-	assert_false(first_snapshot_is_spared());
+	assert_true(first_snapshot_is_spared());
 	failing = ORDER_VERIFY;
 	assert_non_null(verify(NULL)->failure);
 	assert_true(first_snapshot_is_spared());
@@ -278,7 +283,7 @@ int main(void)
 		SWARM_TEST(a_node_has_one_verification_at_a_time),
 		SWARM_TEST(the_container_counts_as_a_task_of_the_quota),
 		SWARM_TEST(retention_spares_the_snapshot_and_waits),
-		SWARM_TEST(retention_spares_the_last_good_snapshot_after_a_failure),
+		SWARM_TEST(retention_spares_the_last_good_snapshot_also_after_a_failure),
 		SWARM_TEST(retention_spares_the_last_good_snapshot_between_scheduled_runs),
 		SWARM_TEST(a_run_that_outlasts_its_interval_lets_retention_run),
 		SWARM_TEST(an_order_that_exceeds_its_limit_is_not_given),

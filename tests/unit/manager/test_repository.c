@@ -221,7 +221,7 @@ static void retention_spares_other_series_and_the_latest_recorded_snapshot(void 
 		TAKEN(SNAPSHOT, "cluster", "h", ""),  TAKEN("earlier", "cluster", "g", ""),
 		TAKEN("foreign", "other", "h", ""),   TAKEN("token", "cluster", "h", "by-token,"),
 		TAKEN("removed", "cluster", "h", ""), TAKEN("second", "cluster", "h", ""),
-		TAKEN("last", "cluster", "h", "")};
+		TAKEN("last", "cluster", "h", ""),    TAKEN("manual", "cluster", "h", "manual,")};
 	CLEANUP(strs_done) struct strs due = {0}, forgotten = {0};
 	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
 
