@@ -5,6 +5,7 @@
 #include "base/str.h"
 #include "manager/access/access_follow.h"
 #include "manager/manager_backup.h"
+#include "manager/rules/service_facts.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/snapshot_doubts.h"
@@ -214,6 +215,11 @@ static void service_bind_lost(const struct store *s, const struct service *svc,
 	const struct object *lost;
 	struct store_walk w;
 
+	service_facts_assume(s, edit);
+	if (!service_keeps_nodes(edit)) {
+		object_free(&edit->o);
+		return;
+	}
 	store_walk_kind(&w, s, KIND_NODE);
 	lost = store_walk_next(&w);
 	table_free(&sticky_status_table, edit->sticky);
@@ -223,7 +229,7 @@ static void service_bind_lost(const struct store *s, const struct service *svc,
 		if (lost && snapshot_suits_slot(s, snapshot, svc, snapshot->slot) &&
 		    strs_has(origins, snapshot->swarm))
 			slot_bind_lost(s, edit, snapshot->slot, lost->id);
-	for (uint64_t slot = 1; lost && service_data_mount(svc) && slot <= slots; slot++)
+	for (uint64_t slot = 1; lost && service_data_mount(edit) && slot <= slots; slot++)
 		slot_bind_lost(s, edit, slot, lost->id);
 	changes_update(out, &svc->o, &edit->o, svc->o.updated);
 }
@@ -307,9 +313,7 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); !take_over && (o = store_walk_next(&w));)
 		changes_delete(&out, o);
 	for (store_walk_kind(&w, s, KIND_SERVICE); !take_over && (o = store_walk_next(&w));)
-		if (service_keeps_nodes((const struct service *)o))
-			service_bind_lost(s, (const struct service *)o, list, &repository->origins,
-					  &out);
+		service_bind_lost(s, (const struct service *)o, list, &repository->origins, &out);
 	store_apply_changes(s, &out, &result);
 	changes_done(&out);
 	return result.verdict == STORE_APPLIED

@@ -175,7 +175,7 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 		cell_take(row, "StandbyAge", volume_progress_text("copying", &standby->progress));
 	if (backup && backup->succeeded)
 		cell_format(row, "LastBackup", "%s ago", age_text(v->now - backup->succeeded).text);
-	else if (!restoring)
+	else if (!restoring && (backup || v->bound || v->volumes.n))
 		cell_text(row, "LastBackup", "never");
 	time_local(v->next_backup, next);
 	cell_text(row, "NextBackup", v->next_backup ? next : NULL);

@@ -8,6 +8,7 @@
 
 #include "base/str.h"
 #include "manager/control/control_volumes_impl.h"
+#include "manager/rules/slot_protection.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/swarm/verification.h"
@@ -31,6 +32,7 @@ static int verification_node_check(const struct slot_request *x, struct err *e)
 static int verification_build(struct slot_request *x, struct err *e)
 {
 	const char *latest = x->d->backup ? x->d->backup->snapshot : NULL;
+	const struct slot_ref *saver = slot_group_saver(x->c->view, &x->group);
 	const char *snapshot = x->r->snapshot;
 	struct slot_verification *v = x->d->verification;
 
@@ -43,6 +45,10 @@ static int verification_build(struct slot_request *x, struct err *e)
 			       "a verification is in progress; wait for it, or end it with `shoal "
 			       "service move --cancel %s.%" PRIu64 "`",
 			       x->svc->spec.name, x->d->slot);
+	if (!snapshot && !latest && saver && saver != x->group.v)
+		return err_set(e, -EINVAL,
+			       "its data is in the backups of %s.%" PRIu64 "; verify that slot",
+			       saver->svc->spec.name, saver->slot);
 	if (!restic_id_is_valid(snapshot ? snapshot : latest))
 		return err_set(e, -EINVAL, "it has no backup; take one with `shoal backup run %s`",
 			       x->svc->spec.name);

@@ -15,6 +15,7 @@
 #include "manager/quota/quota.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/service/mount.h"
 #include "model/service/service_data.h"
@@ -133,6 +134,8 @@ int request_build(struct control *c, const struct control_request *r, const char
 	c->new_id(c->new_id_arg, id);
 	for (uint64_t slot = 0; slot <= LIMIT_STICKY_SLOTS; slot++) {
 		if (all && !r->slot ? !sticky_node(svc->sticky, slot) : slot != r->slot)
+			continue;
+		if (all && !r->slot && slot_is_saved_by_replica(c->view, svc, slot))
 			continue;
 		if (slot_build(&(struct slot_request){.c = c, .r = r, .svc = svc, .id = id}, slot,
 			       build, e) < 0)

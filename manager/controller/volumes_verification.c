@@ -138,7 +138,8 @@ static bool verification_is_kept(struct slot_step *x, const struct slot_verifica
 
 void verification_step(struct slot_step *x)
 {
-	bool scheduled = x->svc && strmap_get(&x->svc->spec.labels, VERIFY_LABEL);
+	bool scheduled = x->svc && strmap_get(&x->svc->spec.labels, VERIFY_LABEL) &&
+			 !slot_is_saved_by_replica(x->store, x->svc, x->d->slot);
 	const struct swarm_repository *r = store_repository(x->store);
 	struct slot_verification *v;
 	int64_t now = x->step->now_ns;

@@ -47,6 +47,12 @@ static void slot_report(const struct slot_survey *x, enum problem_code code, boo
 	free(message);
 }
 
+/* Returns whether the slot has a task, or is that of a job, which may run at any time. */
+static bool slot_is_active(const struct slot_survey *x)
+{
+	return x->v->wanted || (x->svc && service_is_job(&x->svc->spec));
+}
+
 /* Returns what keeps the slot's volumes from being copied anywhere, or NULL. */
 static const char *slot_obstacle(const struct slot_survey *x)
 {
@@ -97,7 +103,7 @@ static bool backup_first_is_awaited(const struct slot_survey *x, const struct sl
 static void backup_check(const struct slot_survey *x)
 {
 	const struct slot_data *own = store_slot_data(x->store, x->svc->o.id, x->v->d.slot);
-	bool scheduled = x->v->wanted && slot_has_schedule(x->store, x->svc, x->v->d.slot);
+	bool scheduled = slot_is_active(x) && slot_has_schedule(x->store, x->svc, x->v->d.slot);
 	/* The slot that saves the data for this one reports its own problems. */
 	const struct slot_backup *b =
 		own && own->backup && str_same(own->backup->run, x->v->d.backup->run)
@@ -265,18 +271,20 @@ static void installation_check(const struct slot_survey *x, const struct slot_op
 static void slot_check(void *arg, const struct slot_view *v)
 {
 	struct slot_survey *x = arg;
+	bool active;
 
 	x->v = v;
-	if (v->wanted || (x->svc && v->next_backup))
+	active = slot_is_active(x);
+	if (active || (x->svc && v->next_backup))
 		backup_check(x);
-	if (v->wanted) {
+	if (active) {
 		verification_problems(x->store, x->svc, v, x->sink);
 		failover_check(x, v->d.operation);
 		installation_check(x, v->d.operation);
 	}
-	if (v->wanted && x->protection.standby_ns && !slot_data_holds(&v->d))
+	if (active && x->protection.standby_ns && !slot_data_holds(&v->d))
 		standby_check(x);
-	if (v->wanted && x->protection.obstacle)
+	if (active && x->protection.obstacle)
 		standby_default_check(x);
 	LIST_EACH (left, &v->d.cleanups)
 		if (left->error) {

@@ -142,6 +142,42 @@ void service_facts_record(const struct store *s, const struct task *t,
 	changes_edited(out, at);
 }
 
+/* Counts the task's unnamed volumes as data, unless they are for temporary files. */
+static void unnamed_assume(const struct service *svc, const struct task *t,
+			   struct mount_facts *facts)
+{
+	STRS_EACH (path, &t->status.container->image_volumes)
+		if (!unnamed_path_is_temporary(path))
+			written_add(svc, path, facts);
+	LIST_EACH (m, &svc->spec.task.container->mounts)
+		if (mount_is_anonymous(m) && !unnamed_path_is_temporary(m->target))
+			written_add(svc, m->target, facts);
+}
+
+void service_facts_assume(const struct store *s, struct service *edit)
+{
+	struct mount_facts *facts;
+	const struct task *t;
+	struct store_walk w;
+
+	if (!edit->spec.mode.replicated || service_has_replicas(&edit->spec) ||
+	    label_is(&edit->spec.labels, STICKY_LABEL, "false"))
+		return;
+	facts = facts_copy(edit);
+	for (store_walk_service_tasks(&w, s, edit->o.id); (t = store_walk_next(&w));) {
+		const struct node *n = store_node(s, str_or_empty(t->node));
+
+		if (n && n->description.feature_level < FEATURE_DATA_DEFAULTS &&
+		    t->status.container && t->template_version == edit->template_version)
+			unnamed_assume(edit, t, facts);
+	}
+	table_free(&mount_facts_table, TAKE_PTR(edit->facts));
+	if (mount_facts_equal(facts, NULL))
+		table_free(&mount_facts_table, facts);
+	else
+		edit->facts = facts;
+}
+
 /* ---- What the stack shows ---- */
 
 bool service_may_read_data(const struct service *svc)

@@ -19,3 +19,8 @@ bool mount_facts_equal(const struct mount_facts *a, const struct mount_facts *b)
 bool service_may_read_data(const struct service *svc);
 /* Returns whether the facts have yet to say that the service reads another one's data. */
 bool service_facts_are_outdated(const struct store *s, const struct service *svc);
+/*
+ * Counts the unnamed volumes of a single replica as data if its node is too old to say whether they
+ * hold any. A rebuild does that, because no later task can show it. `edit` is a copy.
+ */
+void service_facts_assume(const struct store *s, struct service *edit);

@@ -183,14 +183,27 @@ static bool slot_saves_for(const struct store *s, struct slot_ref a, struct slot
 	return rank ? rank > 0 : order ? order < 0 : a.slot < b.slot;
 }
 
+/* Returns another member whose backups would have the data that the first one uses, or NULL. */
+static const struct slot_ref *writer_with_backups(const struct store *s,
+						  const struct slot_set *group)
+{
+	for (const struct slot_ref *r = group->v + 1; r < group->v + group->n; r++)
+		if (slot_writes_for(*r, group->v[0]) && slot_data_includes(*r, group->v[0]) &&
+		    service_protection(s, r->svc).backups)
+			return r;
+	return NULL;
+}
+
 const struct slot_ref *slot_group_saver(const struct store *s, const struct slot_set *group)
 {
 	const struct slot_ref *ret = group->v;
 
-	if (!group->n || !service_protection(s, ret->svc).backups)
+	if (!group->n)
 		return NULL;
-	for (const struct slot_ref *r = group->v + 1; r < group->v + group->n; r++)
-		if (slot_saves_for(s, *r, *ret))
+	if (!service_protection(s, ret->svc).backups)
+		ret = writer_with_backups(s, group);
+	for (const struct slot_ref *r = group->v + 1; ret && r < group->v + group->n; r++)
+		if (r != ret && slot_saves_for(s, *r, *ret))
 			ret = r;
 	return ret;
 }
@@ -203,6 +216,17 @@ bool slot_has_schedule(const struct store *s, const struct service *svc, uint64_
 		return false;
 	slot_group_find(s, svc, slot, &group);
 	return slot_group_saver(s, &group) == group.v;
+}
+
+bool slot_is_saved_by_replica(const struct store *s, const struct service *svc, uint64_t slot)
+{
+	struct slot_set group;
+
+	slot_group_find(s, svc, slot, &group);
+	LIST_EACH (r, &group)
+		if (r->svc == svc && r->slot < slot && slot_data_includes(*r, group.v[0]))
+			return true;
+	return false;
 }
 
 int64_t slot_backup_next_ns(const struct service *svc, uint64_t slot, int64_t after_ns)

@@ -31,11 +31,13 @@ bool slot_is_essential(const struct store *s, struct slot_ref r);
 bool slot_is_in_use(struct slot_ref r);
 /*
  * Returns the slot whose scheduled backups have all data of the group's first one, or NULL. That is
- * the first one itself, unless another member saves the same data anyway.
+ * the first one itself, unless it has no backups or another member saves the same data anyway.
  */
 const struct slot_ref *slot_group_saver(const struct store *s, const struct slot_set *group);
 /* Returns whether the slot takes scheduled backups itself. `svc` may be NULL. */
 bool slot_has_schedule(const struct store *s, const struct service *svc, uint64_t slot);
+/* Returns whether a backup of a lower slot of the same service has all data of this one. */
+bool slot_is_saved_by_replica(const struct store *s, const struct service *svc, uint64_t slot);
 /* Returns the slot's first scheduled backup after `after_ns`, or INT64_MAX. */
 int64_t slot_backup_next_ns(const struct service *svc, uint64_t slot, int64_t after_ns);
 /* Returns whether a slot that is not in use may have data that its latest backup lacks. */

@@ -127,7 +127,7 @@ unsigned service_slots_visit(const struct store *s, const struct service *svc, i
 		d = made ? made : store_slot_data(s, svc->o.id, slot);
 		v = (struct slot_view){.d = *d,
 				       .bound = service_sticky_mode(svc) == STICKY_ALWAYS,
-				       .wanted = wanted[slot] || service_is_job(&svc->spec),
+				       .wanted = wanted[slot] && !service_is_job(&svc->spec),
 				       .now = now_ns};
 		saver_state_borrow(s, svc, &v);
 		if (wanted[slot] && d->verification && d->verification->scheduled) {

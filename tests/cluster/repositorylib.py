@@ -58,7 +58,11 @@ class Repository:
 
 
 class Ledger:
-    """A sticky service with two volumes. `starts()` returns what each of its tasks has found in them."""
+    """
+    A sticky service with two volumes. `starts()` returns what each of its tasks has found in them.
+
+    It has only the backups that the test takes, unless `labels` give it a schedule.
+    """
 
     def __init__(self, swarm, name, node=None, labels=None, via="m1"):
         self.swarm, self.name, self.via = swarm, name, via
@@ -67,7 +71,7 @@ class Ledger:
         self.log.write_text("")
         mounts = [{"Type": "volume", "Source": volume, "Target": f"/{i}"} for i, volume in enumerate(self.volumes)]
         swarm.ask(via, "POST", "/services/create", {
-            "Name": name, "Labels": {"shoal.placement.sticky": "true", **(labels or {})},
+            "Name": name, "Labels": {"shoal.placement.sticky": "true", "shoal.backup": "off", **(labels or {})},
             "TaskTemplate": {
                 "ContainerSpec": {
                     "Image": IMAGE, "StopGracePeriod": 200_000_000,

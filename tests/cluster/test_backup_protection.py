@@ -129,7 +129,8 @@ def test_the_rollback_of_a_rename_keeps_the_backups_and_a_plan_warns(swarm):
     stack = Stack(swarm, "b")
     stack.admin("deploy", labels=STICKY)
     stack.admin("deploy", "--prune", labels=keeping(5), service="postgres")
-    assert "shoal.backup is removed" in stack.admin("plan", labels=STICKY, service="postgres")
+    assert "keeps labels that its file lacks" in stack.admin("plan", labels=STICKY, service="postgres")
+    assert "lose protection" in stack.admin("plan", labels={"shoal.backup": "off"}, service="postgres")
     assert "service b_db lose protection" in stack.admin("plan", "--prune", labels=STICKY)
     ok(swarm, "m1", "stack", "rollback", "--detach=false", "b")
     assert stack.labels()["shoal.backup"] == SCHEDULE

@@ -164,7 +164,7 @@ def test_a_backup_can_be_started_and_cancelled(swarm):
     create_on_w1(swarm, "saved", "--label=shoal.backup=@yearly", "--label=shoal.backup.command=dump -p hunter2")
     audit = succeed(swarm, "m1", "audit", "--filter=object=saved", "--format=json")
     assert "shoal.backup=@yearly" in audit and "hunter2" not in audit
-    assert "only replicated services can have a standby" in fail(
+    assert "only replicated services and jobs have" in fail(
         swarm, *CREATE, "--mode=global", "--label=shoal.standby=1m", "--mount=source=g,target=/d", IMAGE)
     assert problems(swarm, "saved") == {"backup-failed"}
     password = swarm.base / "password"
@@ -179,7 +179,7 @@ def test_a_backup_can_be_started_and_cancelled(swarm):
     assert "backup: it was cancelled" in succeed(swarm, "m1", "service", "data", "saved")
 
 
-def test_a_stack_keeps_the_placement_that_its_label_implies(swarm):
+def test_a_deployment_keeps_a_schedule_that_its_file_lacks(swarm):
     def stack(command, labels):
         path = swarm.base / "compose.json"
         path.write_text(json.dumps({"volumes": {"d": {}}, "services": {"db": {
@@ -188,18 +188,22 @@ def test_a_stack_keeps_the_placement_that_its_label_implies(swarm):
         return shoal(swarm, "m1", "stack", command, *detach, "--resolve-image=never", "-c", path, "shop")
 
     availability(swarm, "active", "w1")
-    assert stack("deploy", {"shoal.backup": "@yearly"}).returncode == 0
+    assert stack("deploy", {"shoal.backup": "@hourly"}).returncode == 0
     swarm.wait_running("m1", "shop_db", 1)
     wait_for("the slot is bound", lambda: swarm.get("m1", "/slots?service=shop_db"))
-    assert "sticky" not in stack("plan", {"shoal.backup": "@yearly"}).stdout
+    assert "sticky" not in stack("plan", {"shoal.backup": "@hourly"}).stdout
     assert not swarm.get("m1", "/stacks/shop").get("Drift")
     for command in "plan", "deploy":
         done = stack(command, {})
-        assert done.returncode == 1 and "would no longer be sticky" in done.stdout, done.stdout
+        assert done.returncode == 0 and "keeps labels that its file lacks (shoal.backup)" in done.stdout, done.stdout
+    assert swarm.get("m1", "/services/shop_db")["Spec"]["Labels"]["shoal.backup"] == "@hourly"
+    assert not swarm.get("m1", "/stacks/shop").get("Drift")
     job = swarm.ask("m1", "POST", "/services/shop_db/run", {"Command": ["true"]})["ID"]
     assert not [label for label in swarm.get("m1", f"/services/{job}")["Spec"]["Labels"] if "backup" in label]
     succeed(swarm, "m1", "service", "rm", job)
-    assert stack("deploy", {"shoal.placement.sticky": "true"}).returncode == 0
+    succeed(swarm, "m1", "service", "update", "--detach", "--label-rm=shoal.backup", "shop_db")
+    assert "keeps labels" not in stack("deploy", {}).stdout
+    assert "shoal.backup" not in swarm.get("m1", "/services/shop_db")["Spec"]["Labels"]
 
 
 def test_a_failover_names_a_backup_that_is_newer_than_the_copy(swarm, tmp_path):

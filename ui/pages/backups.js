@@ -10,7 +10,7 @@ import { backupActions, slotName, slotTable } from "../parts/slots.js";
 import { empty, filterInput, heading, panel } from "../parts/widgets.js";
 
 const BACKUPS_MS = 3000;
-const NO_SLOTS = "No slot has backups or a standby. To back up a service, give it a schedule, such as the label shoal.backup=@daily.";
+const NO_SLOTS = "No slot has backups or a standby. With a repository, every service that stores data is backed up daily.";
 
 /** @param {Slot} slot Its service may have been removed. */
 const slotLink = slot => state.service.has(slot.ServiceID) ? h("a", { href: `#/services/${slot.ServiceID}` }, slotName(slot))

@@ -4,6 +4,7 @@
 #include "unit/manager/volumes_rig.h"
 
 #include "base/limits/swarm/volumes.h"
+#include "manager/manager_backup.h"
 #include "manager/rules/maintenance.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_status.h"
@@ -19,6 +20,18 @@ static struct service *plain(const char *name, uint64_t replicas, const char *vo
 
 	strmap_remove(&s->spec.labels, STICKY_LABEL);
 	str_set(&s->spec.task.container->image, name); /* or it would count as a renamed db */
+	return s;
+}
+
+static struct service *job(const char *name)
+{
+	struct service *s = plain(name, 1, name, NULL);
+
+	table_done(&service_mode_table, &s->spec.mode);
+	s->spec.mode = (struct service_mode){
+		.replicated_job = xcalloc(1, sizeof *s->spec.mode.replicated_job)};
+	s->spec.mode.replicated_job->max_concurrent = xmemdup(&(uint64_t){1}, sizeof(uint64_t));
+	s->spec.mode.replicated_job->total_completions = xmemdup(&(uint64_t){1}, sizeof(uint64_t));
 	return s;
 }
 
@@ -174,6 +187,38 @@ static void a_shared_volume_is_saved_once(void **state)
 	assert_true(saved("app"));
 }
 
+static void replicas_with_one_volume_take_one_backup(void **state)
+{
+	int64_t shown = 0;
+
+	label_set(VERIFY_LABEL, "@hourly");
+	replicas_set(3);
+	backups_enable();
+	assert_int_equal(day_pass("db"), 1);
+	assert_ok(ask((struct control_request){.op = CONTROL_SLOT_BACKUP, .id = TEXT("db")}),
+		  &last);
+	work();
+	assert_int_equal(store_count(c->store, KIND_SLOT_DATA), 1);
+	(void)service_slots_visit(c->store, db(), c->now, backup_time_note, &shown);
+	assert_int_equal(shown, saved("db"));
+	assert_null(problem_message("verification-overdue"));
+	assert_refused(ask((struct control_request){
+			       .op = CONTROL_SLOT_VERIFY, .id = TEXT("db"), .slot = 2}),
+		       "backups of db.1");
+}
+
+static void a_reader_shows_the_backups_of_its_writer(void **state)
+{
+	struct service *s = plain("reader", 1, "data", NULL);
+	int64_t shown = 0;
+
+	s->spec.task.container->mounts.v[0].read_only = true;
+	start(s);
+	backups_enable();
+	(void)service_slots_visit(c->store, named("reader"), c->now, backup_time_note, &shown);
+	assert_true(shown && shown == saved("db") && !data_of("reader"));
+}
+
 static void the_member_with_more_volumes_or_a_label_saves_a_shared_one(void **state)
 {
 	struct service *s = plain("worker", 1, "data", NULL);
@@ -228,6 +273,106 @@ static void default_backups_wait_for_the_last_old_manager(void **state)
 	node_upgrade(c, "n2");
 	work();
 	assert_true(saved("db"));
+}
+
+static void a_jobs_own_volume_is_backed_up_daily(void **state)
+{
+	start(job("report"));
+	backups_enable();
+	assert_true(saved("report"));
+	assert_int_equal(day_pass("report"), 1);
+	failing = ORDER_BACKUP;
+	label_set(BACKUP_LABEL, "off");
+	assert_int_equal(day_pass("report") + day_pass("report"), 0);
+	assert_says(problem_message("backup-overdue"), "report.1 has no recent backup");
+}
+
+/* ---- Rebuilds ---- */
+
+static void object_replace(struct store *s, const struct object *old, struct object *cur)
+{
+	struct store_result result;
+	struct changes batch;
+
+	changes_init(&batch);
+	changes_update(&batch, old, cur, c->now);
+	store_apply_changes(s, &batch, &result);
+	changes_done(&batch);
+}
+
+/* Makes a state look like one of release 0.4.0, whose tasks all report a VOLUME at `path`. */
+static void state_downgrade(struct store *s, const char *path)
+{
+	const struct object *o;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, c->store, KIND_SERVICE); (o = store_walk_next(&w));) {
+		struct service *svc = object_clone(o);
+
+		table_free(&sticky_status_table, TAKE_PTR(svc->sticky));
+		table_free(&mount_facts_table, TAKE_PTR(svc->facts));
+		object_replace(s, o, &svc->o);
+	}
+	for (store_walk_kind(&w, c->store, KIND_NODE); (o = store_walk_next(&w));) {
+		struct node *n = object_clone(o);
+
+		n->description.feature_level = FEATURE_DATA_DEFAULTS - 1;
+		object_replace(s, o, &n->o);
+	}
+	for (store_walk_kind(&w, c->store, KIND_TASK); (o = store_walk_next(&w));) {
+		struct task *t = object_clone(o);
+
+		if (!t->status.container)
+			t->status.container = xcalloc(1, sizeof *t->status.container);
+		strs_add(&t->status.container->image_volumes, path);
+		object_replace(s, o, &t->o);
+	}
+}
+
+/* Returns whether the service's first slot waits after a rebuild from such a state. */
+static bool waits_after_rebuild(const char *name, const char *path)
+{
+	struct store *s = store_fork(c->store);
+	struct swarm_repository access = {0};
+	struct restic_snapshots none = {0};
+	struct rebuild_report r = {0};
+	bool ret = false;
+
+	state_downgrade(s, path);
+	assert_ok(rebuild_prepare(s, &access, &none, false, &last), &last);
+	rebuild_describe(s, &none, true, &r);
+	LIST_EACH (slot, &r.slots)
+		ret |= str_same(slot->service, name) && slot->slot == 1 && !slot->snapshot;
+	table_done(&rebuild_report_table, &r);
+	strs_done(&access.origins);
+	store_free(s);
+	return ret;
+}
+
+static struct service *unmounted(const char *name, uint64_t replicas)
+{
+	struct service *s = plain(name, replicas, name, NULL);
+
+	table_done(&mount_table, &s->spec.task.container->mounts.v[0]);
+	s->spec.task.container->mounts.n = 0;
+	return s;
+}
+
+static void a_rebuild_from_a_state_without_bindings_starts_no_data_empty(void **state)
+{
+	start(plain("stopped", 0, "stopped", NULL));
+	start(job("report"));
+	start(unmounted("postgres", 1));
+	start(unmounted("web", 2));
+	start(service_describe("cache", 1, "cache", LABELS(STICKY_LABEL, "false")));
+	backups_enable();
+	assert_true(waits_after_rebuild("db", "/tmp"));
+	assert_true(waits_after_rebuild("stopped", "/tmp"));
+	assert_true(waits_after_rebuild("report", "/tmp"));
+	assert_true(waits_after_rebuild("postgres", "/var/lib/postgresql/data"));
+	assert_false(waits_after_rebuild("postgres", "/tmp"));
+	assert_false(waits_after_rebuild("web", "/var/www"));
+	assert_false(waits_after_rebuild("cache", "/data"));
 }
 
 /* ---- The swarm's standby ---- */
@@ -322,6 +467,20 @@ static void a_slot_with_a_host_directory_gets_no_standby_and_says_why(void **sta
 	assert_says(problem_message("standby-missing"), "a host directory");
 }
 
+static void a_slot_that_only_one_node_can_run_keeps_running_and_says_why(void **state)
+{
+	struct service *s = plain("files", 1, "files", NULL);
+
+	standby_enable();
+	s->spec.task.placement = xcalloc(1, sizeof *s->spec.task.placement);
+	strs_add(&s->spec.task.placement->constraints, "node.id==n2");
+	start(s);
+	time_pass(MINUTE);
+	assert_string_equal(runs_on("files", 1), "n2");
+	assert_null(data_of("files")->standby->lease.id);
+	assert_says(problem_message("standby-missing"), "constraints");
+}
+
 static void overlapping_tasks_get_a_standby_without_automatic_failover(void **state)
 {
 	standby_enable();
@@ -342,14 +501,19 @@ int main(void)
 		CASE(the_slots_of_a_node_take_turns),
 		CASE(a_stopped_slot_is_backed_up_once),
 		CASE(a_shared_volume_is_saved_once),
+		CASE(replicas_with_one_volume_take_one_backup),
+		CASE(a_reader_shows_the_backups_of_its_writer),
 		CASE(the_member_with_more_volumes_or_a_label_saves_a_shared_one),
 		CASE(default_backups_leave_room_for_requests_and_labels),
 		CASE(default_backups_wait_for_the_last_old_manager),
+		CASE(a_jobs_own_volume_is_backed_up_daily),
+		CASE(a_rebuild_from_a_state_without_bindings_starts_no_data_empty),
 		CASE(the_setting_gives_a_slot_a_standby_until_it_is_turned_off),
 		CASE(a_slot_fails_over_to_the_swarms_standby),
 		CASE(labels_override_the_setting),
 		CASE(one_member_rules_out_the_automatic_failover_of_its_group),
 		CASE(a_slot_with_a_host_directory_gets_no_standby_and_says_why),
+		CASE(a_slot_that_only_one_node_can_run_keeps_running_and_says_why),
 		CASE(overlapping_tasks_get_a_standby_without_automatic_failover),
 	};
 

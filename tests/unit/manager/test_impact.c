@@ -257,6 +257,47 @@ static void a_successor_needs_its_image_its_files_and_its_bind_source(void **sta
 	assert_row(service_row(runs_on("shipped", 1), "shipped"), IMPACT_DOWN, "files-unavailable");
 }
 
+/* Returns the cure of the service's finding with this code. */
+static const char *cure_of(const char *name, const char *code)
+{
+	const struct impact_service *row = service_row(runs_on(name, 1), name);
+
+	LIST_EACH (f, &row->findings)
+		if (str_same(f->code, code))
+			return f->cure;
+	return NULL;
+}
+
+static void no_cure_adds_replicas_to_a_store(void **state)
+{
+	struct service *s;
+
+	managers_start(NULL);
+	s = app_describe("postgres", 1);
+	mount_add(&s->spec, "bind", "/srv/postgres");
+	app_start(s);
+	assert_says(cure_of("postgres", "volume-pinned"), "Keep its data in volumes");
+	s = app_describe("loose", 1);
+	mount_add(&s->spec, "bind", "/srv/loose");
+	strmap_set(&s->spec.labels, STICKY_LABEL, "false");
+	app_start(s);
+	assert_says(cure_of("loose", "bind-unknown"), "Provide that path");
+	assert_null(strstr(cure_of("loose", "bind-unknown"), "scale"));
+}
+
+static void data_without_a_label_has_no_copy_until_the_swarm_has_a_repository(void **state)
+{
+	managers_start(NULL);
+	label_set(STICKY_LABEL, NULL);
+	work();
+	assert_says(cure_of("db", "no-copy"), "shoal backup enable");
+	assert_says(cure_of("db", "volume-pinned"), "shoal swarm update --standby 1m");
+	repository_add(c);
+	work();
+	assert_non_null(cure_of("db", "writes-since-backup"));
+	assert_null(cure_of("db", "no-copy"));
+}
+
 static enum task_state never_ready(struct controllers *unused, const struct task *t)
 {
 	return TASK_STARTING;
@@ -619,6 +660,8 @@ int main(void)
 		CASE(a_backup_limits_the_lost_writes),
 		CASE(nothing_is_replaced_without_a_quorum_and_a_lease_expires),
 		CASE(only_voters_count_towards_the_quorum),
+		CASE(no_cure_adds_replicas_to_a_store),
+		CASE(data_without_a_label_has_no_copy_until_the_swarm_has_a_repository),
 		CASE(a_successor_needs_room_and_an_address),
 		CASE(a_successor_needs_its_image_its_files_and_its_bind_source),
 		CASE(a_version_that_has_never_been_ready_is_not_promised),

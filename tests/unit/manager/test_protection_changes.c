@@ -198,7 +198,8 @@ static void the_result_of_a_rollback_is_a_valid_spec(void **state)
 		{"'" STICKY_LABEL "':'false'",
 		 "'RollbackConfig':{'Order':'start-first'}," RELEASE(1)},
 		{"'" STICKY_LABEL "':'prefer','" STICKY_OVERLAP_LABEL "':'true'", RELEASE(1)},
-		{"'" CANARY_LABEL "':'1','" CANARY_WEIGHT_LABEL "':'5'", RELEASE(1)}};
+		{"'" STICKY_LABEL "':'false','" CANARY_LABEL "':'1','" CANARY_WEIGHT_LABEL "':'5'",
+		 RELEASE(1)}};
 
 	for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
 		web_deploy(ADMIN, targets[i][0], targets[i][1]);

@@ -1,0 +1,97 @@
+"""
+Data gets backups from the repository alone, and a standby from one setting of the swarm, without any label.
+"""
+
+import pytest
+from repositorylib import LONG_S, Repository, fails, ok, snapshots, volume_path
+from swarmlib import IMAGE
+from waiting import assert_stays, wait_for
+
+pytestmark = pytest.mark.slow
+
+STACK = """
+x-common: &common {{image: {image}, stop_grace_period: 0s}}
+services:
+  app: {{<<: *common, volumes: ["uploads:/data"], deploy: {{replicas: 2}}}}
+  worker: {{<<: *common, volumes: ["uploads:/data"], command: [sleep, "1000001"]}}
+  report:
+    <<: *common
+    command: [sh, -c, "echo run >>/data/value"]
+    volumes: ["reports:/data"]
+    deploy: {{mode: replicated-job}}
+  scratch: {{<<: *common, volumes: ["scratch:/data"], deploy: {{labels: {{shoal.backup: "off"}}}}}}
+  web: *common
+volumes: {{uploads: {{}}, reports: {{}}, scratch: {{}}}}
+"""
+
+
+def slots(swarm, node):
+    return {f"{slot['ServiceName']}.{slot['Slot']}": slot for slot in swarm.get(node, "/slots?consistent=1")}
+
+
+def saved(swarm, node):
+    return {name for name, slot in slots(swarm, node).items() if slot.get("Backup", {}).get("Snapshot")}
+
+
+def test_a_stack_without_labels_is_saved_once_restored_and_rebuilt(make_cluster, tmp_path):
+    swarm = make_cluster(2, 0, formed=False)
+    ok(swarm, "m1", "swarm", "init")
+    (tmp_path / "compose.yaml").write_text(STACK.format(image=IMAGE))
+    ok(swarm, "m1", "stack", "deploy", "--detach=false", "--resolve-image=never", "-c", tmp_path / "compose.yaml", "shop")
+    uploads = volume_path(swarm, "m1", "shop_uploads") / "value"
+    uploads.write_text("pictures")
+    assert ok(swarm, "m1", "service", "data", "--format={{.LastBackup}}").split() == ["never"] * 5
+    assert "No problems" in ok(swarm, "m1", "status")
+
+    repository = Repository(swarm.base).create().enable(swarm)
+    expected = {"shop_app.1", "shop_app.2", "shop_worker.1", "shop_report.1"}
+    wait_for("the first backups", lambda: saved(swarm, "m1") == expected, LONG_S, show=lambda: slots(swarm, "m1"))
+    taken = {row["Name"] for row in snapshots(swarm, "m1")}
+    assert len(taken & expected) == 2, taken
+
+    uploads.write_text("mistakes")
+    other = ({"shop_app.1", "shop_worker.1"} - taken).pop()
+    ok(swarm, "m1", "backup", "restore", "--yes", other)
+    assert uploads.read_text() == "pictures"
+
+    wait_for("the saved state", lambda: not swarm.get("m1", "/backup").get("SwarmStatePending"), LONG_S)
+    wait_for("the end of retention and its lock", lambda: swarm.get("m1", "/backup")["Prune"].get("EndedAt"), LONG_S)
+    swarm.tool("crash", "m1")
+    said = ok(swarm, "m2", "backup", "rebuild", *repository.flags)
+    assert "shop_scratch.1 has no backup, and waits" in said and "shoal service bind shop_scratch.1" in said
+    assert said.count("gets snapshot") == 2 and said.count("and waits") == 1, said
+    for name, count in ("shop_app", 2), ("shop_worker", 1), ("shop_web", 1):
+        swarm.wait_running("m2", name, count, LONG_S)
+    assert (volume_path(swarm, "m2", "shop_uploads") / "value").read_text() == "pictures"
+    assert (volume_path(swarm, "m2", "shop_reports") / "value").read_text() == "run\n"
+    assert_stays("the slot without a backup waits",
+                 lambda: "shop_scratch" not in ok(swarm, "m2", "volume", "ls", "--quiet").split(), 1)
+    ok(swarm, "m2", "service", "bind", "shop_scratch.1", "m2")
+    swarm.wait_running("m2", "shop_scratch", 1, LONG_S)
+
+
+def test_one_setting_fails_a_slot_over_without_a_label(make_cluster):
+    swarm = make_cluster(1, 2)
+    ok(swarm, "m1", "service", "create", "--detach", "--name=db", "--no-resolve-image", "--stop-grace-period=0s",
+       "--constraint=node.role==worker", "--mount=source=data,target=/data", IMAGE)
+    first = swarm.node_name(swarm.wait_running("m1", "db", 1)[0]["NodeID"], "m1")
+    (volume_path(swarm, first, "data") / "value").write_text("orders")
+    assert "from 1s to 24h" in fails(swarm, "m1", "swarm", "update", "--standby=25h")
+    assert "use manual or auto" in fails(swarm, "m1", "swarm", "update", "--standby-failover=yes")
+    ok(swarm, "m1", "swarm", "update", "--standby=1s", "--standby-failover=auto")
+
+    # Docker's client sends the specification back without the fields that it does not know.
+    current = swarm.get("m1", "/swarm")
+    del current["Spec"]["Standby"]
+    swarm.ask("m1", "POST", f"/swarm/update?version={current['Version']['Index']}", current["Spec"])
+    assert "  Standby: 1s\n  Standby Failover: auto\n" in ok(swarm, "m1", "info")
+    wait_for("the lease", lambda: ok(swarm, "m1", "service", "data", "--format={{.Lease}}") == "held\n", LONG_S)
+    assert "Standby copies:" in ok(swarm, "m1", "service", "inspect", "--pretty", "db")
+
+    swarm.tool("crash", first)
+    wait_for("the failover", lambda: "succeeded" in ok(swarm, "m1", "service", "data", "--format={{.Operation}}"), LONG_S)
+    assert (volume_path(swarm, "w2" if first == "w1" else "w1", "data") / "value").read_text() == "orders"
+
+    ok(swarm, "m1", "swarm", "update", "--standby=off", "--standby-failover=manual")
+    assert "Standby" not in ok(swarm, "m1", "info")
+    wait_for("the end of the standby", lambda: "Standby" not in slots(swarm, "m1")["db.1"])
