@@ -75,18 +75,21 @@ bool service_can_have_home(const struct service_spec *spec)
 	       !str_same(strmap_get(&spec->labels, STICKY_LABEL), "false");
 }
 
-static const char *home_of(const struct service *svc)
+/* Returns the service's home, or NULL if it has none or that node has left the swarm. */
+static const char *home_of(const struct store *s, const struct service *svc)
 {
-	return svc->facts ? svc->facts->home : NULL;
+	const char *home = svc->facts ? svc->facts->home : NULL;
+
+	return home && store_node(s, home) ? home : NULL;
 }
 
 /* Returns whether the service has a home or a bound slot on another node. */
-static bool is_bound_elsewhere(const struct service *svc, const char *node)
+static bool is_bound_elsewhere(const struct store *s, const struct service *svc, const char *node)
 {
 	for (size_t i = 0; svc->sticky && i < svc->sticky->slots.n; i++)
 		if (svc->sticky->slots.v[i].node && !str_same(svc->sticky->slots.v[i].node, node))
 			return true;
-	return home_of(svc) && !str_same(home_of(svc), node);
+	return home_of(s, svc) && !str_same(home_of(s, svc), node);
 }
 
 /* A task that has never had a container has written nothing. */
@@ -118,13 +121,13 @@ static bool data_is_elsewhere(const struct store *s, const struct service *svc, 
 	const struct service *other;
 	struct store_search w;
 
-	if (is_bound_elsewhere(svc, node) || (removed && !str_same(removed->node, node)))
+	if (is_bound_elsewhere(s, svc, node) || (removed && !str_same(removed->node, node)))
 		return true;
 	stack_members_start(&w, s, KIND_SERVICE, stack);
 	while ((other = stack_members_next(&w, stack)))
 		if (other->spec.task.container && service_can_have_home(&other->spec) &&
 		    services_share_data(svc, other) &&
-		    (is_bound_elsewhere(other, node) || has_run_elsewhere(s, other, node)))
+		    (is_bound_elsewhere(s, other, node) || has_run_elsewhere(s, other, node)))
 			return true;
 	return false;
 }
@@ -151,11 +154,11 @@ bool service_home_set(const struct store *s, struct service *svc, const char *no
 	if (!n || !service_can_have_home(&svc->spec))
 		return false;
 	if (scheduler_allows(&svc->spec.task, n) && !data_is_elsewhere(s, svc, node)) {
-		if (home_of(svc))
+		if (home_of(s, svc))
 			return false;
 		if (!svc->facts)
 			svc->facts = xcalloc(1, sizeof *svc->facts);
-		svc->facts->home = xstrdup(node);
+		str_set(&svc->facts->home, node);
 		return true;
 	}
 	path = new_directory(store_service(s, svc->o.id), svc);

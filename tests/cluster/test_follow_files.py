@@ -104,6 +104,16 @@ def test_a_directory_keeps_services_and_jobs_on_the_deploying_node(swarm):
     assert nodes == {swarm.get("m1", "/info")["Swarm"]["NodeID"]}
 
 
+def test_a_directory_that_tasks_use_on_another_node_does_not_draw_them_to_this_one(swarm):
+    (swarm.base / "rows").mkdir()
+    succeeds(deploy(swarm, "away", {"db": service(volumes=[f"{swarm.base}/rows:/rows"],
+                                                  deploy={"placement": {"constraints": ["node.role==worker"]}})}))
+    node, = {task["NodeID"] for task in swarm.tasks("m1", "away_db")}
+    services = {name: service(volumes=["./rows:/rows"]) for name in ("db", "added")}
+    assert "service away_added does not run on this node" in succeeds(deploy(swarm, "away", services)).stderr
+    assert {task["NodeID"] for name in services for task in swarm.tasks("m1", f"away_{name}")} == {node}
+
+
 @pytest.mark.parametrize("keys", [{"volumes": ["./site:/www:ro"]}, {"env_file": [{"path": "a", "required": False}]}])
 def test_a_built_service_can_use_files_that_need_another_reading(shop, keys):
     web = service(build="img", image=f"{shop.name}_web", deploy={"replicas": 0}, **keys)
