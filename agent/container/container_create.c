@@ -183,10 +183,7 @@ static int check_existing(const struct create *cr, struct err *err)
 			continue;
 		if (volume_disk_check(dir, err) < 0)
 			return -EAGAIN;
-		return err_set(err, -EINVAL,
-			       "this node no longer has the slot's volume %s; restore it, or "
-			       "accept an empty one with `shoal service bind`",
-			       name);
+		return volume_missing_error(name, err);
 	}
 	return 0;
 }

@@ -15,7 +15,9 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/state/container_paths.h"
 #include "agent/container/usage/container_usage.h"
+#include "agent/volume/volume_baseline.h"
 #include "agent/volume/volume_claims.h"
+#include "agent/volume/volume_local.h"
 #include "agent/volume/volumes.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -31,6 +33,9 @@ struct removal {
 	int64_t archived;    /* the result of archive_put() */
 	const char *db_path; /* to be synced first, or NULL; borrowed */
 	struct strs claimed; /* names of the volumes claimed for removal */
+	struct strs
+		unnamed; /* likewise, of a slot's volumes, which go only if they are unchanged */
+	struct strs unchanged; /* those of them that it has removed */
 };
 
 static void removal_free(struct op *op)
@@ -44,6 +49,10 @@ static void removal_free(struct op *op)
 	STRS_EACH (name, &r->claimed)
 		volume_claims_removed(op->live->engine->volumes, name);
 	strs_done(&r->claimed);
+	STRS_EACH (name, &r->unnamed)
+		volume_claims_removed(op->live->engine->volumes, name);
+	strs_done(&r->unnamed);
+	strs_done(&r->unchanged);
 }
 
 /* A log that cannot be archived is deleted, because the removal must free its space. */
@@ -57,6 +66,20 @@ static int removal_remove_dir(struct removal *r, struct err *e)
 		log_warn("cannot move the log of container %s to %s, so it is deleted: %s", r->id,
 			 root, strerror((int)-r->archived));
 	return r->archived > 0 ? 0 : dir_remove(AT_FDCWD, r->dir, e);
+}
+
+/* A failure leaves an unchanged volume, which the slot's next task replaces. */
+static void removal_remove_unchanged(struct removal *r, const char *name)
+{
+	auto_free char *root = xasprintf("%s/volumes", r->op.live->engine->config.data_root);
+	auto_free char *dir = xasprintf("%s/%s", root, name);
+	struct err err = ERR_INIT;
+
+	if (volume_content_check(dir, 0, NULL, &err) == VOLUME_UNCHANGED &&
+	    volume_remove(root, name, &err) == 0)
+		strs_add(&r->unchanged, name);
+	else if (err.code)
+		log_warn("removing container %s: %s", r->id, err_text(&err));
 }
 
 static void removal_remove(struct job *j)
@@ -77,6 +100,8 @@ static void removal_remove(struct job *j)
 	if (j->status == 0)
 		j->status =
 			container_volumes_remove(r->op.live->engine, r->id, &r->claimed, &j->err);
+	for (size_t i = 0; j->status == 0 && i < r->unnamed.n; i++)
+		removal_remove_unchanged(r, r->unnamed.v[i]);
 }
 
 static void removal_done(struct job *j)
@@ -96,7 +121,7 @@ static void removal_done(struct job *j)
 	live_hide(l);
 	container_event(l, "destroy", NULL, NULL);
 	LIST_EACH (m, &l->c->mounts)
-		if (m->name && strs_has(&r->claimed, m->name))
+		if (m->name && (strs_has(&r->claimed, m->name) || strs_has(&r->unchanged, m->name)))
 			volume_event_emit(l->engine, m->name, m->driver, "destroy", NULL);
 	waits_wake(l, WAIT_REMOVED);
 	waits_drop(l);
@@ -107,12 +132,23 @@ static void removal_done(struct job *j)
 	op_end(&r->op, 0, NULL);
 }
 
-static bool is_used_by_another(struct engine *engine, const struct container *c, const char *volume)
+/* A slot's containers are often removed at once, and one of them must take its volume along. */
+static bool is_used_by_another(struct engine *engine, const struct container *c, const char *volume,
+			       bool of_slot)
 {
-	MULTIMAP_EACH (user, &engine->by_volume, volume)
-		if (user->object != c->live->entry)
+	MULTIMAP_EACH (user, &engine->by_volume, volume) {
+		const struct container *other = ((const struct container_entry *)user->object)->c;
+
+		if (other != c && !(of_slot && other && other->status == CONTAINER_REMOVING))
 			return true;
+	}
 	return false;
+}
+
+/* Returns whether the volume is named after the task's service, as a slot's unnamed volumes are. */
+static bool may_be_unnamed(const struct container *c, const struct container_mount *m)
+{
+	return c->task && m->name && strncmp(m->name, c->name, strcspn(c->name, ".") + 1) == 0;
 }
 
 static void removal_cleaned(void *arg)
@@ -127,11 +163,13 @@ static void removal_cleaned(void *arg)
 	r->crash = archive_crash(l->c);
 	r->db_path = container_is_durable(l->c) ? db_path(engine->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
-		if (!r->volumes || !container_mount_is_disposable(l->c, m) ||
-		    is_used_by_another(engine, l->c, m->name) ||
+		bool disposable = container_mount_is_disposable(l->c, m);
+
+		if (!r->volumes || !(disposable || may_be_unnamed(l->c, m)) ||
+		    is_used_by_another(engine, l->c, m->name, !disposable) ||
 		    !volume_claims_remove(engine->volumes, m->name))
 			continue;
-		strs_add(&r->claimed, m->name);
+		strs_add(disposable ? &r->claimed : &r->unnamed, m->name);
 	}
 	r->job.run = removal_remove;
 	r->job.done = removal_done;

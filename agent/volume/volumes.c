@@ -305,6 +305,14 @@ int volume_ensure(const struct engine *engine, const struct volume *spec, char *
 	return rc < 0 ? rc : volume_make(root, spec, err);
 }
 
+int volume_missing_error(const char *name, struct err *err)
+{
+	return err_set(err, -EINVAL,
+		       "this node no longer has the slot's volume %s; restore it, or accept an "
+		       "empty one with `shoal service bind`",
+		       name);
+}
+
 /* An existing volume is returned unchanged. */
 static void volume_create_run(struct job *j)
 {

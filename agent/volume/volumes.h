@@ -24,6 +24,8 @@ int volume_ensure_owned(const struct engine *engine, const struct volume *spec, 
  * the same, because something else is about to use it. It blocks.
  */
 int volume_unmark_foreign(const struct engine *engine, const struct volume *spec, struct err *err);
+/* Returns the error of a task that must not start on a new volume in place of its slot's. */
+int volume_missing_error(const char *name, struct err *err);
 /* Emits a volume event. `more` holds attributes besides the driver, and may be NULL. */
 void volume_event_emit(struct engine *engine, const char *name, const char *driver,
 		       const char *action, const struct strmap *more);

@@ -13,6 +13,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/timers.h"
 
 #define RECONCILE_MS ((uint64_t)timer_ms(TIMER_RECONCILE, 10000)) /* interval for each task */
@@ -33,6 +34,17 @@ static void history_reconcile(struct work *work)
 		work_status(work, status->state, WORK_RESTARTED, NULL);
 }
 
+/* An orphan has no template that says what to do with its volumes. */
+static void volumes_watch(const struct work *work)
+{
+	const struct runner *runner = &work->worker->config.runner;
+	const struct task *t = &work->record.task;
+
+	if (runner->ops->watch_volumes && !task_state_final(t->status.state) &&
+	    str_is_set(t->service) && work_may_have_data(work))
+		runner->ops->watch_volumes(runner->arg, t, &work->record.template);
+}
+
 void work_reconcile(struct work *work)
 {
 	const struct task_status *status = &work->record.task.status;
@@ -40,6 +52,7 @@ void work_reconcile(struct work *work)
 	struct runner_state state;
 
 	history_reconcile(work);
+	volumes_watch(work);
 	if (status->state == TASK_STARTING && runner->ops->await_route)
 		runner->ops->await_route(runner->arg, &work->record.task);
 	state = work_inspect(work, work->id);

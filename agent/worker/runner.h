@@ -34,10 +34,11 @@ struct runner_state {
 	int64_t finished_ns;       /* wall clock */
 	const struct port_status *ports;  /* ports published on this node, or NULL */
 	const struct strs *image_volumes; /* see struct container_status; or NULL */
-	const char *listened;             /* likewise */
-	bool local_volumes;               /* likewise */
-	const char *doing;                /* a progress message, during a slow preparation */
-	bool downloading;                 /* with `doing`: the image's download has grown */
+	const struct strs *written_volumes, *network_mounts; /* likewise */
+	const char *listened;                                /* likewise */
+	bool local_volumes;                                  /* likewise */
+	const char *doing; /* a progress message, during a slow preparation */
+	bool downloading;  /* with `doing`: the image's download has grown */
 };
 
 /*
@@ -63,12 +64,15 @@ struct runner_ops {
 	/*
 	 * Starts the container with its secrets and configs. Fails with -ENOKEY if one has not
 	 * arrived from a manager yet; the worker retries when it does. It also retries after
-	 * -ENOLCK, which means that the lease on its volumes is not valid.
+	 * -ENOLCK, which means that the lease on its volumes is not valid, and after
+	 * -EINPROGRESS, which means that one of them is busy.
 	 */
 	void (*start)(void *arg, const struct task *t, const struct template *tpl,
 		      const struct vault *vault, runner_done done, void *done_arg);
 	/* Applies the task's network policy to its container, if it has one. Optional. */
 	void (*set_policy)(void *arg, const struct task *t);
+	/* Resumes the checks of what the mounts of the task's container hold. Optional. */
+	void (*watch_volumes)(void *arg, const struct task *t, const struct template *tpl);
 	/* Resumes the wait of a started task for its route and its required ports. Optional. */
 	void (*await_route)(void *arg, const struct task *t);
 	/* Sends the stop signal, then SIGKILL after the grace period. It is idempotent. */
@@ -98,6 +102,10 @@ struct runner_ops {
 	void (*list)(void *arg, struct strs *ret);
 };
 
+/* Returns whether the task passes its unnamed volumes on to the next task of its slot. */
+bool task_keeps_unnamed(const struct task *t, const struct template *tpl);
+/* Returns whether the managers know that the task's slot has had this volume on this node. */
+bool task_lists_volume(const struct task *t, const char *name);
 /* Returns whether `prepare` must fail if the node lacks this writable local volume of the task. */
 bool task_needs_volume(const struct task *t, const struct template *tpl, const char *name);
 

@@ -19,6 +19,7 @@
 #include "agent/engine/engine_writers.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
+#include "agent/worker/task_volumes.h"
 #include "base/id.h"
 #include "base/limits/swarm/service.h"
 #include "base/log.h"
@@ -35,6 +36,7 @@ struct runner_engine {
 	struct port_status ports;  /* storage for the most recently reported state */
 	struct strs image_volumes; /* likewise */
 	struct multimap ops;       /* by task, in request order; each task's first one is running */
+	struct task_volumes *volumes;
 	runner_changed changed;
 	void *changed_arg;
 	size_t refs; /* one for the owner, and one for each operation */
@@ -155,6 +157,7 @@ static const char *error_of(const struct container *c)
 
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
 {
+	struct runner_state state;
 	const char *obstacle;
 	bool running, lasting;
 
@@ -162,7 +165,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		return (struct runner_state){0};
 	running = c->status == CONTAINER_RUNNING;
 	obstacle = engine_route_obstacle(r->engine, c, &lasting);
-	return (struct runner_state){
+	state = (struct runner_state){
 		.exists = true,
 		.running = running,
 		.starting = running ? awaited_of(c) : TASK_WAIT_NONE,
@@ -186,6 +189,9 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.local_volumes = has_only_local_volumes(c),
 		.listened = running ? engine_ports_listened(r->engine, c) : NULL,
 	};
+	if (c->mounts.n)
+		task_volumes_describe(r->volumes, c, &state);
+	return state;
 }
 
 static struct container *runner_container_of_task(const struct run_op *op)
@@ -227,6 +233,7 @@ static void runner_unref(struct runner_engine *r)
 		return;
 	table_done(&port_status_table, &r->ports);
 	strs_done(&r->image_volumes);
+	task_volumes_free(r->volumes);
 	free((char *)r->node.id);
 	free((char *)r->node.hostname);
 	free((char *)r->node.os);
@@ -446,7 +453,18 @@ static void run_set_policy(void *arg, const struct task *t)
 		engine_container_policy_set(r->engine, c, t->policy);
 }
 
-static void runner_op_start(struct run_op *op)
+static void run_watch_volumes(void *arg, const struct task *t, const struct template *tpl)
+{
+	const struct runner_engine *r = arg;
+	struct container scratch;
+	const struct container *c =
+		container_entry_peek(multimap_first(&r->engine->by_task, t->o.id), &scratch);
+
+	if (c)
+		task_volumes_watch(r->volumes, c, t, tpl);
+}
+
+static void runner_start_container(struct run_op *op)
 {
 	const struct runner_engine *r = op->runner;
 	struct container *c = runner_container_of_task(op);
@@ -468,6 +486,26 @@ static void runner_op_start(struct run_op *op)
 		engine_container_start_files(r->engine, c, files, op_started, op);
 }
 
+static void start_volumes_ready(void *arg, int status, const struct err *e)
+{
+	if (status < 0)
+		run_op_end(arg, status, e);
+	else
+		runner_start_container(arg);
+}
+
+/* The volumes get their names first, because a lease refers to those. */
+static void runner_op_start(struct run_op *op)
+{
+	const struct container *c = runner_container_of_task(op);
+
+	if (c)
+		task_volumes_watch(op->runner->volumes, c, op->task, op->tpl);
+	if (!c || c->status == CONTAINER_RUNNING ||
+	    !task_volumes_await_start(op->runner->volumes, c, start_volumes_ready, op))
+		runner_start_container(op);
+}
+
 static void run_start(void *arg, const struct task *t, const struct template *tpl,
 		      const struct vault *vault, runner_done done, void *done_arg)
 {
@@ -482,9 +520,18 @@ static void run_start(void *arg, const struct task *t, const struct template *tp
 	run_op_queue(arg, t->o.id, &op);
 }
 
+static bool stop_awaits_volumes(struct run_op *op)
+{
+	return task_volumes_await_exit(op->runner->volumes, runner_container_of_task(op),
+				       runner_op_done, op);
+}
+
 static void runner_stopped(void *arg, int status, const struct err *e)
 {
-	run_op_end(arg, status == -EALREADY ? 0 : status, status == -EALREADY ? NULL : e);
+	if (status < 0 && status != -EALREADY)
+		run_op_end(arg, status, e);
+	else if (!stop_awaits_volumes(arg))
+		run_op_end(arg, 0, NULL);
 }
 
 /* A user may be starting or restarting the container. */
@@ -492,11 +539,11 @@ static void runner_stop(struct run_op *op)
 {
 	struct container *c = runner_container_of_task(op);
 
-	if (!c || (c->phase == PHASE_STOPPED && !engine_container_is_starting(c)))
-		op_later(op, 0);
-	else
+	if (c && (c->phase != PHASE_STOPPED || engine_container_is_starting(c)))
 		engine_container_stop(op->runner->engine, c, 0,
 				      (op->grace_ns + 999999999) / 1000000000, runner_stopped, op);
+	else if (!stop_awaits_volumes(op))
+		op_later(op, 0);
 }
 
 static void run_stop(void *arg, const char *task, int64_t grace_ns, runner_done done,
@@ -530,11 +577,12 @@ static void run_keep(void *arg, const char *task, const char *kept, runner_done 
 static void discard(struct run_op *op)
 {
 	struct container *c = runner_container_of_task(op);
+	bool volumes = task_volumes_forget(op->runner->volumes, op->id);
 
 	if (!c)
 		op_later(op, 0);
 	else
-		engine_container_remove(op->runner->engine, c, true, true, runner_op_done, op);
+		engine_container_remove(op->runner->engine, c, true, volumes, runner_op_done, op);
 }
 
 static void run_remove(void *arg, const char *task, runner_done done, void *done_arg)
@@ -597,6 +645,7 @@ static const struct runner_ops ops = {
 	.prepare = run_prepare,
 	.give_up = run_give_up,
 	.set_policy = run_set_policy,
+	.watch_volumes = run_watch_volumes,
 	.await_route = run_await_route,
 	.start = run_start,
 	.stop = run_stop,
@@ -626,6 +675,8 @@ static void runner_on_change(void *arg, const struct container *c)
 	if (strlen(c->task) > ID_CLUSTER_LEN && c->status == CONTAINER_RUNNING)
 		engine_container_stop(r->engine, engine_container_of_task(r->engine, c->task), 0,
 				      ENGINE_GRACE_OWN, kept_stopped, NULL);
+	if (c->mounts.n)
+		task_volumes_advance(r->volumes, c);
 	state = state_of(r, c);
 	r->changed(r->changed_arg, c->task, &state);
 }
@@ -651,6 +702,7 @@ struct runner_engine *runner_engine_new(struct engine *engine, const struct task
 
 	r->engine = engine;
 	r->refs = 1;
+	r->volumes = task_volumes_new(engine, runner_on_change, r);
 	r->node = (struct task_node){.id = xstrdup(node->id),
 				     .hostname = xstrdup(node->hostname),
 				     .os = xstrdup(node->os),

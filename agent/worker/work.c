@@ -11,6 +11,7 @@
 #include "agent/worker/worker_impl.h"
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
+#include "base/limits/swarm/worker.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -103,6 +104,25 @@ static bool image_volumes_note(struct work *work, const struct runner_state *sta
 	return c->image_volumes.n > 0;
 }
 
+static bool paths_merge(struct strs *to, const struct strs *from)
+{
+	size_t before = to->n;
+
+	for (size_t i = 0; from && i < from->n && to->n < LIMIT_TASK_MOUNT_REPORTS; i++)
+		if (!strs_has(to, from->v[i]))
+			strs_add(to, from->v[i]);
+	return to->n > before;
+}
+
+/* Returns whether the status has changed. A new daemon has to check the mounts again. */
+static bool mounts_note(struct work *work, const struct runner_state *state)
+{
+	struct container_status *c = status_of(work)->container;
+	bool changed = c && paths_merge(&c->written_volumes, state->written_volumes);
+
+	return (c && paths_merge(&c->network_mounts, state->network_mounts)) || changed;
+}
+
 /* Returns whether the status has changed. A new daemon knows fewer ports at first. */
 static bool listened_note(struct work *work, const struct runner_state *state)
 {
@@ -134,6 +154,7 @@ static void container_note(struct work *work, const struct runner_state *state)
 	s->container->exit_code = state->exit_code;
 	s->container->local_volumes = state->local_volumes;
 	(void)image_volumes_note(work, state);
+	(void)mounts_note(work, state);
 	(void)listened_note(work, state);
 	if (!state->ports && !s->ports)
 		return;
@@ -302,7 +323,7 @@ static bool report_is_deferred(const struct work *work)
 
 	return w->quiet_until_ms && work_is_wanted(work) &&
 	       (uv_now(w->config.loop) < w->quiet_until_ms ||
-		mounts_local_volume(&work->record.template.spec));
+		mounts_local_volume(&work->record.template.spec) || work_written_volume(work));
 }
 
 void work_exited(struct work *work, const struct runner_state *state)
@@ -415,8 +436,10 @@ void work_health(struct work *work, const struct runner_state *state)
 	    !status_of(work)->unhealthy)
 		work_status(work, TASK_RUNNING, "unhealthy", NULL);
 	changed = probes_note(work, state);
-	if (!work->stopping && !work->unhealthy) /* an earlier release may have started it */
+	if (!work->stopping && !work->unhealthy) { /* an earlier release may have started it */
 		changed |= image_volumes_note(work, state);
+		changed |= mounts_note(work, state);
+	}
 	if (!work->stopping && !work->unhealthy && s->state == TASK_RUNNING)
 		changed |= listened_note(work, state);
 	if (s->state == TASK_RUNNING)
@@ -482,6 +505,11 @@ static void work_started(struct work *work, int status, const struct runner_stat
 		work_waits(work, "waiting for its secrets", REASON_SECRET, e);
 		work->waits_for_secret = true;
 		work_later(work, RETRY_MS);
+		return;
+	}
+	if (status == -EINPROGRESS) {
+		work_waits(work, "waiting for its volumes", REASON_VOLUME_IN_USE, e);
+		work_later(work, WRITER_POLL_MS);
 		return;
 	}
 	if (status == -ENOLCK || status == -ESHUTDOWN) {

@@ -5,21 +5,71 @@
  * take-over, or the removal of a service, that task may still be stopping when its successor is
  * assigned. So the worker itself delays a start while a rival runs that writes to one of the same
  * local volumes or bind mounts. A rival is another task with the same service name and slot, or any
- * task that is being stopped if either of the two is sticky.
+ * task of another service that is being stopped if either of the two is sticky. Only the tasks of
+ * one slot share unnamed volumes.
  */
 #include <inttypes.h>
 #include <string.h>
 
 #include "agent/worker/worker_impl.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
+#include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 
+/* Returns the sticky mode of the task's service, provided that the task stores data. */
+static enum sticky_mode task_sticky_mode(const struct task *t, const struct template *tpl)
+{
+	if (strmap_get(&tpl->service_labels, STICKY_LABEL))
+		return sticky_mode_of(&tpl->service_labels);
+	return !t->global && task_data_slot(t) ? STICKY_ALWAYS : STICKY_OFF;
+}
+
+bool task_keeps_unnamed(const struct task *t, const struct template *tpl)
+{
+	return t->slot && !t->iteration && task_sticky_mode(t, tpl) != STICKY_OFF;
+}
+
+bool work_may_have_data(const struct work *work)
+{
+	const struct container_spec *spec = work->record.template.spec.container;
+	const struct container_status *c = work->record.task.status.container;
+
+	return (spec && spec->mounts.n) || (c && c->image_volumes.n);
+}
+
+const char *work_written_volume(const struct work *work)
+{
+	const struct container_status *c = work->record.task.status.container;
+
+	return c && c->written_volumes.n ? c->written_volumes.v[0] : NULL;
+}
+
+/* Returns the path of one of the slot's unnamed volumes, or NULL. The container must exist. */
+static const char *work_unnamed_volume(const struct work *work)
+{
+	const struct container_spec *spec = work->record.template.spec.container;
+	const struct container_status *c = work->record.task.status.container;
+
+	if (!work_may_have_data(work) ||
+	    !task_keeps_unnamed(&work->record.task, &work->record.template))
+		return NULL;
+	for (size_t i = 0; spec && i < spec->mounts.n; i++)
+		if (mount_is_anonymous(&spec->mounts.v[i]) &&
+		    !unnamed_path_is_temporary(str_or_empty(spec->mounts.v[i].target)))
+			return spec->mounts.v[i].target;
+	for (size_t i = 0; c && i < c->image_volumes.n; i++)
+		if (!unnamed_path_is_temporary(c->image_volumes.v[i]))
+			return c->image_volumes.v[i];
+	return work_written_volume(work);
+}
+
 char *work_slot_key(const struct work *work)
 {
-	if (!mounts_storing_data(&work->record.template.spec))
+	if (!mounts_storing_data(&work->record.template.spec) && !work_unnamed_volume(work))
 		return NULL;
 	return xasprintf("%s.%" PRIu64, str_or_empty(work->record.template.service_name),
 			 work->record.task.slot);
@@ -65,13 +115,14 @@ static bool overlap_is_requested(const struct work *work, const struct work *oth
 	    task_is_canary(&work->record.task) ||
 	    (task_is_canary(&other->record.task) && work_is_wanted(other)))
 		return true;
-	/* An earlier release shows an intended overlap only by wanting both tasks. */
+	/* An earlier release shows an intended overlap only by wanting both, and knows no default.
+	 */
 	return work->record.task.overlap == TASK_OVERLAP_UNKNOWN &&
 	       (label_is(labels, STICKY_OVERLAP_LABEL, "true") ||
 		(work_is_wanted(other) && sticky_mode_of(labels) == STICKY_OFF));
 }
 
-bool task_needs_volume(const struct task *t, const struct template *tpl, const char *name)
+bool task_lists_volume(const struct task *t, const char *name)
 {
 	struct bytes digest = {0};
 	bool listed;
@@ -79,23 +130,47 @@ bool task_needs_volume(const struct task *t, const struct template *tpl, const c
 	sticky_digest_add(&digest, name);
 	listed = sticky_digests_intersect(&digest, &t->volumes);
 	free(digest.p);
+	return listed;
+}
+
+bool task_needs_volume(const struct task *t, const struct template *tpl, const char *name)
+{
 	/* A task that has been prepared before has had all of its volumes. */
-	return listed || (t->status.state >= TASK_READY &&
-			  sticky_mode_of(&tpl->service_labels) == STICKY_ALWAYS);
+	return task_lists_volume(t, name) ||
+	       (t->status.state >= TASK_READY && task_sticky_mode(t, tpl) == STICKY_ALWAYS);
+}
+
+static bool work_is_active(const struct work *work)
+{
+	return work->op == OP_START || work->op == OP_STOP || work_inspect(work, work->id).running;
 }
 
 /* Returns a source that `other` still writes to and `work` would too, or NULL. Free it. */
 static char *source_in_use(const struct work *work, const struct work *other)
 {
-	if (other->op != OP_START && other->op != OP_STOP &&
-	    !work_inspect(other, other->id).running)
+	return work_is_active(other) ? common_source(work, other) : NULL;
+}
+
+/*
+ * Returns an unnamed volume for which `work` must wait until `other` of its slot has exited, or
+ * NULL. A task that is being stopped may write its first data as it exits. One that is still wanted
+ * waits for `work` in a start-first update, unless the managers forbid the overlap.
+ */
+static const char *unnamed_in_use(const struct work *work, const struct work *other)
+{
+	const char *path = work_unnamed_volume(work);
+
+	if (!path || !work_is_active(other))
 		return NULL;
-	return common_source(work, other);
+	if (!work_is_wanted(other))
+		return path;
+	return work->record.task.overlap == TASK_OVERLAP_FORBIDDEN ? work_written_volume(other)
+								   : NULL;
 }
 
 static bool work_is_sticky(const struct work *work)
 {
-	return sticky_mode_of(&work->record.template.service_labels) != STICKY_OFF;
+	return task_sticky_mode(&work->record.task, &work->record.template) != STICKY_OFF;
 }
 
 static int stopping_writers_check(const struct work *work, const char *key, struct err *e)
@@ -106,7 +181,9 @@ static int stopping_writers_check(const struct work *work, const char *key, stru
 		const struct work *other = link->object;
 		auto_free char *other_key = NULL, *source = NULL;
 
-		if (!work_is_sticky(work) && !work_is_sticky(other))
+		/* The replicas of one service write to a common volume on purpose. */
+		if ((!work_is_sticky(work) && !work_is_sticky(other)) ||
+		    str_same(work->record.task.service, other->record.task.service))
 			continue;
 		other_key = work_slot_key(other);
 		source = strcmp(key, other_key) != 0 ? source_in_use(work, other) : NULL;
@@ -132,6 +209,8 @@ int work_writers_check(const struct work *work, struct err *e)
 		if (other == work || overlap_is_requested(work, other))
 			continue;
 		source = source_in_use(work, other);
+		if (!source)
+			source = xstrdup(unnamed_in_use(work, other));
 		if (source)
 			return err_set(e, -EBUSY,
 				       "waiting for task %s of the same slot to exit: it still "

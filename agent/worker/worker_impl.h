@@ -158,6 +158,10 @@ char *work_history_error(const struct task_status *s, const char *err);
 /* The key in `by_slot` of all tasks that store data, and are no longer wanted but have not ended.
  */
 #define WORK_STOPPING_KEY "stopping"
+/* Returns whether the task has a mount, or its image a VOLUME, in which it could store data. */
+bool work_may_have_data(const struct work *work);
+/* Returns the path of an unnamed volume in which the task has data, or NULL. */
+const char *work_written_volume(const struct work *work);
 /* Returns the task's key in `by_slot`, or NULL if it stores no data. The caller frees it. */
 char *work_slot_key(const struct work *work);
 /* Returns -EBUSY if the task must not start yet, because another one writes to its data. */

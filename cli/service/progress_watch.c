@@ -18,7 +18,6 @@
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/text.h"
-#include "model/service/mount.h"
 #include "model/value/labels.h"
 
 #define POLLED_BEHIND 4 /* services that each round polls besides the one that is shown */
@@ -131,7 +130,6 @@ struct waiter {
 	struct screen screen;
 	struct list_node nodes;
 	int64_t swarm_deadline;
-	struct strs warnings; /* printed at the end, below the progress */
 };
 
 /* Returns the swarm's progress deadline in ns, or 0 if it is off or unknown. */
@@ -158,21 +156,6 @@ static int64_t waiter_deadline(const struct waiter *w, const struct service *s)
 
 	longest = MAX_OF(longest, w->o->stall);
 	return w->o->stall_is_set ? w->o->stall : longest + longest / 5;
-}
-
-/* Nodes report an image's VOLUMEs only after the managers have responded to the request. */
-static void image_volumes_check(struct waiter *w, const struct service *s,
-				const struct list_task_view *tasks)
-{
-	LIST_EACH (t, &tasks->list) {
-		const struct container_status *c = t->status.container;
-		char *text = c ? image_volumes_warning(&s->spec, &c->image_volumes) : NULL;
-
-		if (text) {
-			*LIST_ADD(&w->warnings) = text;
-			return;
-		}
-	}
 }
 
 /* Only the service that is shown has a deadline, because the others may depend on it. */
@@ -208,8 +191,6 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 		    p->verdict.kind != VERDICT_OF_SCALING &&
 		    progress_notice(w->c, p, &service.s, &tasks, clock_mono_ns()))
 			w->screen.painted = 0;
-		if (p->result == VERDICT_SUCCEEDED && !p->verdict.before.version)
-			image_volumes_check(w, &service.s, &tasks);
 		for (const struct progress *d = w->set->all.v; d < p; d++)
 			if (p->result == VERDICT_WAIT && d->result == VERDICT_HELD &&
 			    verdict_waits_for(&p->verdict, d->name)) {
@@ -267,8 +248,6 @@ static int waiter_report(struct waiter *w)
 {
 	int status = 0;
 
-	call_warnings_print(w->c, &w->warnings);
-	strs_done(&w->warnings);
 	LIST_EACH (p, &w->set->all) {
 		auto_free char *name = text_plain(p->name, "");
 

@@ -12,9 +12,12 @@
 #include "manager/rules/service_ports.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/stack_state.h"
 #include "manager/session/dispatcher_impl.h"
+#include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
+#include "model/value/volume_kept.h"
 #include "model/wire/frontend.h"
 #include "model/wire/service_policy.h"
 
@@ -203,14 +206,28 @@ static void assign_network(struct assign *a, const char *id)
 		   &(struct session_assign){.networks = {(struct network *)(uintptr_t)network, 1}});
 }
 
+/* An unnamed volume has no mount that could carry its stack's mark, so the labels do. */
 static void assign_template(struct assign *a, const struct task *t)
 {
+	const struct stack_record *record = NULL;
+	struct strmap marked = {0};
+	const char *stack;
 	struct template tpl;
 
 	if (!service_template_borrow(a->store, t, &tpl) || !idset_add(&a->sent, tpl.o.id))
 		return;
 	tpl.pins_on_request = true;
+	stack = strmap_get(&tpl.service_labels, LABEL_STACK);
+	if (stack)
+		record = store_stack(a->store, stack);
+	if (record && record->volume_mark) {
+		LIST_EACH (label, &tpl.service_labels)
+			strmap_set(&marked, label->key, label->value);
+		strmap_set(&marked, VOLUME_MARK_LABEL, record->volume_mark);
+		tpl.service_labels = marked;
+	}
 	assign_add(a, &(struct session_assign){.templates = {&tpl, 1}});
+	strmap_done(&marked);
 }
 
 static void secret_want(void *arg, const char *id)

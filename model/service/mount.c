@@ -338,29 +338,3 @@ bool service_data_is_disposable(const struct service_spec *spec)
 	return service_is_job(spec) || !spec->task.container ||
 	       strcmp(str_or_empty(strmap_get(&spec->labels, STICKY_LABEL)), "false") == 0;
 }
-
-char *image_volumes_warning(const struct service_spec *spec, const struct strs *image_volumes)
-{
-	auto_buf paths = BUF_INIT(ERR_MSG_MAX);
-
-	if (service_data_is_disposable(spec))
-		return NULL;
-	STRS_EACH (path, image_volumes) {
-		bool covered = false;
-
-		LIST_EACH (m, &spec->task.container->mounts) {
-			const char *rest = path_below(str_or_empty(m->target), path);
-
-			covered |= rest && !*rest;
-		}
-		if (!covered)
-			(void)buf_addf(&paths, "%s%.100s", paths.len ? ", " : "", path);
-	}
-	if (!paths.len)
-		return NULL;
-	return xasprintf(
-		"the image of service %s stores data in %s, where nothing is mounted: each "
-		"update or restart loses it. Mount a named volume at exactly that path; if "
-		"the data is disposable, mount a tmpfs or set the label " STICKY_LABEL "=false",
-		spec->name, buf_text(&paths));
-}

@@ -44,11 +44,6 @@ bool mount_has_target(const struct mount *m, const char *path);
 bool mount_is_anonymous(const struct mount *m);
 /* Returns whether the service's data counts as disposable: it is a job, or its labels say so. */
 bool service_data_is_disposable(const struct service_spec *spec);
-/*
- * Returns a warning about the paths in `image_volumes` (see struct container_status) that `spec`
- * does not cover either, or NULL. The caller frees it.
- */
-char *image_volumes_warning(const struct service_spec *spec, const struct strs *image_volumes);
 
 /* Returns whether the mount shows shipped files (model/value/shipped.h). */
 bool mount_is_shipped(const struct mount *m);

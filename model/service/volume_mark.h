@@ -2,7 +2,8 @@
  * The mark of the volumes that an expiring stack deletes. See docs/design/stacks.md.
  *
  * A mark is a random ID for one life of a stack. It is a label in the services' mounts, so a volume
- * has it only if one of them has created it.
+ * has it only if one of them has created it. For unnamed volumes, assignments add it to the
+ * service's labels.
  */
 #pragma once
 

@@ -130,6 +130,40 @@ volumes: {{data: {{}}}}
     assert value("w2").read_text() == "backed up" and nodes() == {"w2"}
 
 
+def test_from_the_previous_release_running_tasks_keep_their_unnamed_volumes(make_cluster, tmp_path):
+    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    swarm = make_cluster(1, 0, shoald=tmp_path / "shoald")
+    volumes = swarm.dir / "m1/data/volumes"
+
+    def succeed(*args):
+        done = run_client(swarm, *args, node="m1")
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def run(name, script):
+        return swarm.exec_in(swarm.wait_running("m1", name, 1)[0], "sh", "-c", script).stdout
+
+    for tag in "12":
+        (swarm.base / tag).mkdir()
+        (swarm.base / tag / "version").write_text(tag)
+        (swarm.base / tag / "Dockerfile").write_text(f"FROM {IMAGE}\nCOPY version /data/\nVOLUME /data\n")
+        succeed("build", "--quiet", f"--tag=site:{tag}", str(swarm.base / tag))
+    for name, script in ("db", "[ -e /data/rows ] || echo first $HOSTNAME >/data/rows"), ("web", "true"):
+        swarm.service("m1", name, 1, ContainerSpec={
+            "Image": "site:1", "StopGracePeriod": 0, "Command": ["sh", "-c", f"{script}; sleep 1000000"]})
+    rows = wait_for("the first write", lambda: run("db", "cat /data/rows"))
+    swarm.wait_running("m1", "web", 1)
+    install(BIN, tmp_path)
+    restart(swarm, "m1", "db")
+    wait_for("the volumes have their names", lambda: sorted(path.name for path in volumes.glob("[!.]*")) == [
+        "db.data-3a6eb0.1", "web.data-3a6eb0.1"])
+    run("db", "echo second >>/data/rows")
+    for name in "db", "web":
+        succeed("service", "update", "--quiet", "--no-resolve-image", "--update-monitor=1ms", "--image=site:2", name)
+    assert run("db", "cat /data/rows /data/version") == f"{rows}second\n1"
+    assert run("web", "cat /data/version") == "2"
+
+
 def test_from_0_3_open_deployments_continue(make_cluster, tmp_path):
     install(outside.release_programs(RELEASE_0_3), tmp_path)
     swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")

@@ -23,11 +23,12 @@ MNT_DETACH = 2
 class NetworkMount:
     """Mounts it at `path`. Use it as a context manager."""
 
-    def __init__(self, path):
+    def __init__(self, path, kind="fuse"):
         self.path, self.mounted = path, True
         path.mkdir(parents=True, exist_ok=True)
         # pylint: disable-next=consider-using-with
-        self.server = subprocess.Popen([sys.executable, __file__, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.server = subprocess.Popen([sys.executable, __file__, path, kind], stdin=subprocess.PIPE,
+                                       stdout=subprocess.PIPE)
         assert self.server.stdout.readline() == b"0\n"
 
     def __enter__(self):
@@ -92,10 +93,10 @@ def respond(request, nodes):
     return struct.pack("<IiQ", 16 + len(body or b""), -errno.ENOSYS if body is None else 0, unique) + (body or b"")
 
 
-def serve(path):
+def serve(path, kind):
     device = os.open("/dev/fuse", os.O_RDWR | os.O_NONBLOCK)
     options = b"fd=%d,rootmode=40000,user_id=0,group_id=0,allow_other" % device
-    print(ctypes.CDLL(None).mount(b"test", path.encode(), b"fuse", 0, options), flush=True)
+    print(ctypes.CDLL(None).mount(b"test", path.encode(), kind.encode(), 0, options), flush=True)
     mode, argument, nodes, due, held = "delay", "0", {}, [], []
     while True:
         timeout = max(due[0][0] - time.monotonic(), 0) if due else None
@@ -125,4 +126,4 @@ def serve(path):
 
 
 if __name__ == "__main__":
-    serve(sys.argv[1])
+    serve(*sys.argv[1:])

@@ -178,6 +178,7 @@ ROOMS = {
         "worker": ["engine"],
         "session": ["engine"],
         "mover/files": ["engine", "volume"],
+        "unnamed": ["engine", "volume", "container/spec", "container/state", "mover/files"],
         "tool": ["engine"],
         "git": ["engine", "tool"],
         "mover/tools": ["engine", "volume", "tool"],

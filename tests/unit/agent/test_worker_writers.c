@@ -9,7 +9,7 @@
 struct writer {
 	const char *id, *service, *type, *source;
 	uint64_t slot;
-	bool read_only, sticky, canary;
+	bool read_only, sticky, cache, canary;
 	enum task_overlap overlap;
 	const char *name; /* of its service; "db" by default */
 };
@@ -24,6 +24,7 @@ static void writer_assign(const struct writer *w, enum task_state desired, bool 
 {
 	struct mount m = {.type = (char *)(uintptr_t)w->type,
 			  .source = (char *)(uintptr_t)w->source,
+			  .target = (char *)"/data",
 			  .read_only = w->read_only};
 	struct container_spec container = {.image = (char *)"img", .mounts = {&m, 1}};
 	struct restart_policy policy = {.delay = &(int64_t){1000000}};
@@ -39,8 +40,8 @@ static void writer_assign(const struct writer *w, enum task_state desired, bool 
 			 .update = w->canary ? &(struct update_mark){.canary = true} : NULL,
 			 .overlap = w->overlap};
 
-	if (w->sticky)
-		strmap_set(&tpl.service_labels, STICKY_LABEL, "true");
+	if (w->sticky || w->cache)
+		strmap_set(&tpl.service_labels, STICKY_LABEL, w->sticky ? "true" : "false");
 	worker_assign(worker, &(struct session_assign){.complete = complete,
 						       .confirmed = true,
 						       .tasks = {&t, 1},
@@ -88,11 +89,13 @@ static void a_task_waits_for_one_that_the_managers_no_longer_know(void **state)
 
 static void a_renamed_service_waits_for_a_task_that_stops_on_its_sticky_volume(void **state)
 {
-	for (int sticky = 1; sticky <= 3; sticky++) {
+	for (int sticky = 0; sticky <= 3; sticky++) {
 		struct writer old = first, renamed = second;
 
 		old.sticky = sticky & 1;
 		renamed.sticky = sticky & 2;
+		old.cache = sticky == 2;
+		renamed.cache = sticky == 1;
 		renamed.name = "postgres";
 		writer_run(&old);
 		writer_assign(&renamed, TASK_RUNNING, true);
@@ -104,10 +107,11 @@ static void a_renamed_service_waits_for_a_task_that_stops_on_its_sticky_volume(v
 
 static void services_that_are_not_sticky_do_not_wait_for_each_other(void **state)
 {
-	struct writer renamed = second;
+	struct writer old = first, renamed = second;
 
+	old.cache = renamed.cache = true;
 	renamed.name = "postgres";
-	writer_run(&first);
+	writer_run(&old);
 	writer_assign(&renamed, TASK_RUNNING, true);
 	prepared();
 	assert_int_equal(fake.starts, 2);
@@ -222,6 +226,40 @@ static void under_an_earlier_release_a_task_waits_for_one_that_stops(void **stat
 	assert_waits_for_the_stop();
 }
 
+static void a_task_waits_for_one_that_stops_on_an_unnamed_volume(void **state)
+{
+	struct writer a = first, b = second;
+
+	a.source = b.source = NULL;
+	b.overlap = TASK_OVERLAP_UNKNOWN;
+	assert_true(overlaps(a, b)); /* as in a start-first update */
+	writer_run(&a);
+	writer_assign(&b, TASK_RUNNING, true);
+	assert_waits_for_the_stop();
+}
+
+static void a_written_unnamed_volume_has_one_writer(void **state)
+{
+	const struct strs written = {(char *[]){(char *)"/data"}, 1};
+	struct writer a = first, b = second;
+	struct runner_state running;
+
+	a.source = b.source = NULL;
+	assert_true(overlaps(a, b));
+	writer_run(&a);
+	running = box_state(sandbox(ONE));
+	running.written_volumes = &written;
+	fake.changed(fake.changed_arg, ONE, &running);
+	assert_string_equal(worker_status(worker, ONE)->container->written_volumes.v[0], "/data");
+	writer_assign(&b, TASK_RUNNING, false);
+	prepared();
+	assert_string_equal(worker_status(worker, TWO)->reason, REASON_VOLUME_IN_USE);
+	b.overlap = TASK_OVERLAP_ALLOWED;
+	writer_assign(&b, TASK_RUNNING, false);
+	await_op();
+	answer(FAKE_START, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -233,6 +271,8 @@ int main(void)
 		WORKER_TEST(only_common_writable_data_of_a_slot_counts),
 		WORKER_TEST(a_requested_overlap_does_not_wait),
 		WORKER_TEST(under_an_earlier_release_a_task_waits_for_one_that_stops),
+		WORKER_TEST(a_task_waits_for_one_that_stops_on_an_unnamed_volume),
+		WORKER_TEST(a_written_unnamed_volume_has_one_writer),
 	};
 
 	return RUN_TESTS(tests);
