@@ -214,51 +214,6 @@ static void ports_check(struct migration *m, const struct move *v)
 							       h->name);
 }
 
-static void anonymous_check(struct migration *m, const struct move *v, const char *target)
-{
-	if (move_is_finished(v))
-		return;
-	if (flag_true(m->flags, "skip-anonymous-volumes"))
-		report_differs(m, "service %s: the anonymous volume at %s starts empty", v->name,
-			       target);
-	else
-		report_refused(
-			m,
-			"service %s: the anonymous volume at %s would start empty, as in any new "
-			"task; move its data to a named volume, or pass --skip-anonymous-volumes",
-			v->name, target);
-}
-
-/* Returns whether the service mounts something at `target`. A trailing slash does not count. */
-static bool target_is_mounted(const struct move *v, const char *target)
-{
-	DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS)) {
-		const char *other = doc_text(mount, "Target");
-		size_t n = MIN_OF(strlen(target), strlen(other));
-
-		if (strncmp(target, other, n) == 0 && !target[n + strspn(target + n, "/")] &&
-		    !other[n + strspn(other + n, "/")])
-			return true;
-	}
-	return false;
-}
-
-/* The image that a task runs may no longer be the one that the service's reference names. */
-static void containers_check(struct migration *m, const struct move *v)
-{
-	LIST_EACH (h, &m->docker.hosts)
-		DOC_EACH (container, h->containers) {
-			if (strcmp(str_or_empty(
-					   doc_label(container, "com.docker.swarm.service.id")),
-				   v->id) != 0)
-				continue;
-			DOC_EACH (mount, doc_at(container, "Mounts"))
-				if (doc_is(mount, "Type", "volume") &&
-				    !target_is_mounted(v, doc_text(mount, "Destination")))
-					anonymous_check(m, v, doc_text(mount, "Destination"));
-		}
-}
-
 static void login_check(struct migration *m, const char *reference)
 {
 	struct image_name name;
@@ -276,10 +231,9 @@ static void login_check(struct migration *m, const char *reference)
 
 static int image_check(struct migration *m, const struct move *v, struct err *e)
 {
-	const char *reference = doc_text(v->spec, SPEC_IMAGE), *target;
+	const char *reference = doc_text(v->spec, SPEC_IMAGE);
 	json_auto_t *image = NULL;
 	struct host *from = NULL;
-	json_t *unused;
 
 	LIST_EACH (to, &m->shoal.hosts) {
 		if (!to->daemon)
@@ -295,13 +249,6 @@ static int image_check(struct migration *m, const struct move *v, struct err *e)
 	}
 	if (!from || json_array_size(doc_at(image, "RepoDigests")))
 		login_check(m, reference);
-	json_object_foreach (doc_at(image, "Config.Volumes"), target, unused)
-		if (!target_is_mounted(v, target))
-			anonymous_check(m, v, target);
-	DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS))
-		if (doc_is(mount, "Type", "volume") && !*doc_text(mount, "Source"))
-			anonymous_check(m, v, doc_text(mount, "Target"));
-	containers_check(m, v);
 	return 0;
 }
 

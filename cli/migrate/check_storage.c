@@ -135,7 +135,7 @@ static int declaration_check(struct migration *m, const struct host *h, const js
 static void users_check(struct migration *m, const struct host *h, const char *name)
 {
 	DOC_EACH (container, h->containers)
-		if (doc_find(doc_at(container, "Mounts"), "Name", name) &&
+		if (doc_find(doc_at(container, "Mounts"), "Name", volume_source(h, name)) &&
 		    container_is_standalone(container))
 			report_refused(m,
 				       "volume %s on node %s: container %s is using it; stop that "
@@ -229,12 +229,12 @@ static void slots_check(struct migration *m, const struct move *v)
 			       "service %s: after a --rollback, Docker may start a slot on the "
 			       "node of another slot's data",
 			       v->name);
-	if (move_needs_binding(m, v))
+	if (move_sticky_label(m, v))
 		report_differs(m,
 			       "service %s gets the label " STICKY_LABEL
 			       "=%s, which keeps its tasks with their "
 			       "data; add it to the stack file",
-			       v->name, move_has_volume(m, v, NULL) ? "true" : "prefer");
+			       v->name, move_sticky_label(m, v));
 }
 
 static int host_storage_check(struct migration *m, const struct move *v, const struct host *h,

@@ -139,6 +139,9 @@ static int group_move(struct migration *m, size_t group, struct err *e)
 			return e->code;
 	if (group_monitor(m, group, e) < 0)
 		return e->code;
+	GROUP_EACH (v, m, group, MOVE_COPIED)
+		if (service_label_return(m, v, e) < 0)
+			return e->code;
 	return group_advance(m, group, MOVE_COPIED, e);
 }
 

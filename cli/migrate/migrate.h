@@ -59,13 +59,15 @@ struct move {
 	const char
 		*unstable_volume; /* a volume template that yields other names on Shoal, or NULL */
 	bool has_data; /* what its tasks find in their mounts depends on their hosts or slots */
+	bool tied;     /* one of its named volumes has other data on each host */
 	size_t group;
 	bool selected;
 	enum move_phase phase;
 	/*
 	 * Its entry in the journal: Attempt, a random ID; Finished, for a job that has ended;
 	 * Running, the number of its tasks on Docker; Slots, the Slot and NodeID of those with
-	 * data; and Copies, the fingerprints of finished volumes (see volumes.c).
+	 * data; Unnamed (see unnamed.c); and Copies, the fingerprints of finished volumes (see
+	 * volumes.c).
 	 */
 	json_t *record;
 };
@@ -106,6 +108,8 @@ bool host_is_shared(const struct host *h);
 /* Returns whether a listed container is neither a task nor a helper. */
 bool container_is_standalone(const json_t *container);
 const char *container_name(const json_t *container);
+/* Returns whether Shoal keeps a service with this mount on its node by default. */
+bool docker_mount_stores_data(const json_t *mount);
 /* Returns whether a mount creates a plain local volume on a node that has none of its name. */
 bool docker_mount_is_local(const json_t *mount);
 bool task_has_ended(const json_t *task);
@@ -181,6 +185,10 @@ bool move_is_on(const struct move *v, const struct host *h);
 
 /* Returns whether the move's slots must be bound to nodes before its service starts. */
 bool move_needs_binding(const struct migration *m, const struct move *v);
+/* Returns the sticky label that its service needs because no default binds it, or NULL. */
+const char *move_sticky_label(const struct migration *m, const struct move *v);
+/* Returns whether its service has the sticky label only until its tasks have started. */
+bool move_borrows_label(const struct migration *m, const struct move *v);
 /* Returns whether the move uses a volume that holds data, on Docker's host `h` or on any. */
 bool move_has_volume(const struct migration *m, const struct move *v, const struct host *h);
 bool move_is_finished(const struct move *v);
@@ -230,12 +238,24 @@ int volumes_copy(struct migration *m, size_t group, struct err *e);
 /* Removes the partial copies of the move's volumes. */
 int volumes_discard(struct migration *m, const struct move *v, struct err *e);
 
+/* unnamed.c */
+/* Records the anonymous volumes of `tasks`, which has one task for each slot, in order. */
+int unnamed_survey(struct migration *m, struct move *v, const json_t *tasks, struct err *e);
+/* Adds the recorded ones to the volumes of the move and of their hosts. */
+void unnamed_list(struct migration *m, struct move *v);
+/* Returns the name under which the host's daemon knows one of its volumes. */
+const char *volume_source(const struct host *h, const char *name);
+/* Returns 1 if it is an anonymous volume that its task has never written to, 0 or -errno. */
+int unnamed_is_unchanged(const struct host *h, const char *name, struct err *e);
+
 /* services.c */
 /* Stops the tasks of a service. Fails if `spec` is no longer its spec. */
 int service_stop(struct side *s, const json_t *spec, struct err *e);
 int service_wait_stopped(struct side *s, const char *name, struct err *e);
 /* Creates the move's service on Shoal, unless it exists. */
 int service_start(struct migration *m, const struct move *v, struct err *e);
+/* Removes the label that move_borrows_label() has given the move's service on Shoal. */
+int service_label_return(struct migration *m, const struct move *v, struct err *e);
 /* Waits until the side runs as many of the move's tasks as Docker did. */
 int service_wait_started(struct side *s, const struct move *v, struct err *e);
 /*

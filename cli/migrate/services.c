@@ -280,6 +280,21 @@ int service_start(struct migration *m, const struct move *v, struct err *e)
 	return 0;
 }
 
+int service_label_return(struct migration *m, const struct move *v, struct err *e)
+{
+	json_auto_t *service = NULL;
+
+	if (!move_borrows_label(m, v))
+		return 0;
+	if (daemon_get(m->shoal.manager, &service, e, "/services/%", v->name) < 0)
+		return e->code;
+	doc_label_put(doc_at(service, "Spec"), STICKY_LABEL, NULL);
+	if (service_change(m->shoal.manager, doc_at(service, "Spec"), NULL, e) < 0)
+		return err_wrap(e, "cannot remove the label " STICKY_LABEL " from service %s",
+				v->name);
+	return 0;
+}
+
 /* ---- Going back ---- */
 
 int service_resume(struct migration *m, const struct move *v, struct err *e)

@@ -36,11 +36,14 @@ static int probe_volumes(const struct host *h, const char *text, json_t *numbers
 {
 	struct helper_script script = {.daemon = h->daemon, .name = PROBE, .text = text};
 	struct err ignored = ERR_INIT;
+	const char *name;
 	json_t *number;
 	int rc = probes_remove(h->daemon, e) < 0 ? e->code : helper_install(h->daemon, PROBE, e);
 
-	json_object_foreach (numbers, script.volume, number)
+	json_object_foreach (numbers, name, number) {
+		script.volume = volume_source(h, name);
 		rc = rc < 0 ? rc : probe_number(&script, number, e);
+	}
 	if (probes_remove(h->daemon, rc < 0 ? &ignored : e) < 0 || rc < 0)
 		return err_wrap(e,
 				"cannot measure the space on %s's node %s (see --skip-space-check)",

@@ -85,6 +85,30 @@ bool move_needs_binding(const struct migration *m, const struct move *v)
 	       !move_is_finished(v);
 }
 
+/* Returns whether the mounts or a label of the service make it sticky on Shoal, or say not to. */
+static bool move_decides_stickiness(const struct move *v)
+{
+	DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS))
+		if (docker_mount_stores_data(mount))
+			return true;
+	return doc_label(v->spec, STICKY_LABEL);
+}
+
+/* That leaves read-only volumes, and those of a plugin whose scope is local. */
+const char *move_sticky_label(const struct migration *m, const struct move *v)
+{
+	if (!move_needs_binding(m, v) || move_decides_stickiness(v) || !v->tied)
+		return NULL;
+	return move_has_volume(m, v, NULL) ? "true" : "prefer";
+}
+
+/* Shoal learns of the data in an unnamed volume only from a task. */
+bool move_borrows_label(const struct migration *m, const struct move *v)
+{
+	return move_needs_binding(m, v) && !move_decides_stickiness(v) && !v->tied &&
+	       json_array_size(doc_at(v->record, "Unnamed"));
+}
+
 /* ---- Translation ---- */
 
 char *bind_translate(const struct migration *m, const char *source)
@@ -180,14 +204,14 @@ static void ports_translate(json_t *spec, const json_t *service)
 static void placement_translate(const struct migration *m, const struct move *v, json_t *spec)
 {
 	bool global = doc_at(spec, "Mode.Global") || doc_at(spec, "Mode.GlobalJob");
+	const char *label = move_borrows_label(m, v) ? "true" : move_sticky_label(m, v);
 	bool volume = move_has_volume(m, v, NULL);
 
 	DOC_EACH (constraint, doc_at(spec, SPEC_CONSTRAINTS))
 		constraint_translate(m, constraint);
-	if (move_needs_binding(m, v)) {
-		if (volume || !doc_label(spec, STICKY_LABEL))
-			doc_label_put(spec, STICKY_LABEL, volume ? "true" : "prefer");
-	} else if (volume && !global) {
+	if (label) {
+		doc_label_put(spec, STICKY_LABEL, label);
+	} else if (volume && !global && !move_needs_binding(m, v)) {
 		LIST_EACH (h, &m->shoal.hosts)
 			if (!h->peer || !move_has_volume(m, v, h->peer))
 				spec_constrain(spec, "node.id!=", h->id);

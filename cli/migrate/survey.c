@@ -12,6 +12,7 @@
 #include "cli/headers.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
+#include "model/service/mount.h"
 #include "cli/ssh.h"
 
 #define CONTEXT_SCHEME "context://"
@@ -288,6 +289,17 @@ bool docker_mount_is_local(const json_t *mount)
 	       !doc_at(driver, "Options.device");
 }
 
+bool docker_mount_stores_data(const json_t *mount)
+{
+	auto_free char *text = json_dumps(mount, 0);
+	struct mount m = {0};
+	bool ret = text && json_read(&mount_table, text, strlen(text), &m, NULL) == 0 &&
+		   mount_stores_data(&m);
+
+	table_done(&mount_table, &m);
+	return ret;
+}
+
 /* Returns whether another node that creates the volume in the same way would see other data. */
 static bool volume_is_tied_to_host(const json_t *volume)
 {
@@ -312,7 +324,8 @@ static void volumes_match(struct move *v, const struct host *h, const char *sour
 
 		if (fnmatch(pattern, name, FNM_EXTMATCH) != 0)
 			continue;
-		v->has_data |= volume_is_tied_to_host(volume);
+		v->tied |= volume_is_tied_to_host(volume);
+		v->has_data |= v->tied;
 		if (!strs_has(&v->volumes, name))
 			strs_add(&v->volumes, name);
 	}
@@ -333,8 +346,7 @@ int survey_hosts(struct migration *m, struct err *e)
 		return e->code;
 	LIST_EACH (v, &m->moves)
 		DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS)) {
-			v->has_data |= doc_is(mount, "Type", "bind") &&
-				       !json_is_true(doc_at(mount, "ReadOnly"));
+			v->has_data |= docker_mount_stores_data(mount);
 			/* Even if it is on NFS, a node that lacks it would create an empty one. */
 			v->has_data |= docker_mount_is_local(mount);
 			v->has_data |= !!strstr(doc_text(mount, "Source"), ".Task.Slot");
@@ -342,6 +354,8 @@ int survey_hosts(struct migration *m, struct err *e)
 				if (doc_is(mount, "Type", "volume"))
 					volumes_match(v, h, doc_text(mount, "Source"));
 		}
+	LIST_EACH (v, &m->moves)
+		unnamed_list(m, v);
 	return 0;
 }
 
@@ -400,8 +414,7 @@ int survey_tasks(struct migration *m, struct move *v, struct err *e)
 
 		running += wanted && doc_is(task, "Status.State", "running");
 		open += !task_has_ended(task) && !doc_is(task, "DesiredState", "shutdown");
-		if (v->has_data && doc_at(v->spec, "Mode.Replicated") &&
-		    !doc_is(task, "DesiredState", "remove") &&
+		if (doc_at(v->spec, "Mode.Replicated") && !doc_is(task, "DesiredState", "remove") &&
 		    *doc_text(task, "Status.ContainerStatus.ContainerID"))
 			slot_insert(latest, task);
 	}
@@ -409,8 +422,12 @@ int survey_tasks(struct migration *m, struct move *v, struct err *e)
 	doc_put(v->record, "Finished", json_boolean(once && !open && !v->stopped));
 	doc_put(v->record, "Running", json_integer(running));
 	doc_put(v->record, "Slots", json_array());
+	while ((json_int_t)json_array_size(latest) > doc_int(v->spec, SPEC_REPLICAS))
+		json_array_remove(latest, json_array_size(latest) - 1);
+	if (unnamed_survey(m, v, latest, e) < 0)
+		return e->code;
 	DOC_EACH (task, latest)
-		if ((json_int_t)task_i < doc_int(v->spec, SPEC_REPLICAS))
+		if (v->has_data || json_array_size(doc_at(v->record, "Unnamed")))
 			json_array_append_new(doc_at(v->record, "Slots"),
 					      json_pack("{s:I,s:s}", "Slot", doc_int(task, "Slot"),
 							"NodeID", doc_text(task, "NodeID")));

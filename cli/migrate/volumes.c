@@ -91,7 +91,7 @@ static int tar_ignore(void *arg, const void *p, size_t n)
 static int volume_transfer(struct migration *m, const struct host *h, const char *name,
 			   struct err *e)
 {
-	const struct helper_script pack = {h->daemon, HELPER, name, PACK, false};
+	const struct helper_script pack = {h->daemon, HELPER, volume_source(h, name), PACK, false};
 	const struct helper_script unpack = {h->peer->daemon, HELPER, name, UNPACK, true};
 	auto_helper_stream from = HELPER_STREAM;
 	auto_helper_stream to = HELPER_STREAM;
@@ -146,7 +146,8 @@ static int volume_is_idle(struct daemon *d, const void *name, struct err *e)
 static int fingerprint_append(const struct host *h, const char *name, struct buf *ret,
 			      struct err *e)
 {
-	const struct helper_script script = {h->daemon, HELPER, name, FINGERPRINT, false};
+	const struct helper_script script = {h->daemon, HELPER, volume_source(h, name), FINGERPRINT,
+					     false};
 
 	return helper_run(&script, ret, e);
 }
@@ -159,9 +160,14 @@ static int volume_data_copy(struct migration *m, const struct move *v, const str
 	const char *recorded = json_string_value(json_object_get(doc_at(v->record, "Copies"), key));
 	bool large = recorded || volume_size(h, name) >= FINGERPRINT_FROM_BYTES;
 	auto_buf prints = BUF_INIT(FINGERPRINTS_MAX);
+	int unchanged;
 
-	if (daemon_wait(h->daemon, volume_is_idle, name, e) < 0 ||
-	    (large && fingerprint_append(h, name, &prints, e) < 0))
+	if (daemon_wait(h->daemon, volume_is_idle, volume_source(h, name), e) < 0)
+		return e->code;
+	unchanged = unnamed_is_unchanged(h, name, e); /* a copy would count as data */
+	if (unchanged)
+		return MIN_OF(unchanged, 0);
+	if (large && fingerprint_append(h, name, &prints, e) < 0)
 		return e->code;
 	if (recorded && host_volume(h->peer, name)) {
 		size_t source_len = prints.len;

@@ -442,7 +442,6 @@ static const struct flag migrate_flags[] = {
 	{"node", 0, FLAG_LIST, "Pair nodes whose host names differ (DOCKER_NODE=SHOAL_NODE)"},
 	{"bind", 0, FLAG_LIST, "Change the source of bind mounts (OLD=NEW)"},
 	{"keep-volume", 0, FLAG_LIST, "Use Shoal's volume of this name instead of copying it"},
-	{"skip-anonymous-volumes", 0, FLAG_BOOL, "Let anonymous volumes start empty"},
 	{"skip-space-check", 0, FLAG_BOOL, "Do not measure volumes and free space"},
 	{"monitor", 0, FLAG_DURATION,
 	 "Time for which no task of a moved stack may fail (default 5s)"},

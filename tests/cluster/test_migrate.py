@@ -13,6 +13,7 @@ import pytest
 from migratelib import SECRET, Killer, describe, fill, migrate
 from movelib import small_disk
 from pluginlib import SOCKETS, Plugin, plugin_root
+from recoverylib import succeed
 from swarmlib import IMAGE, Refused
 from trafficlib import host, run
 from waiting import let_pass, wait_for
@@ -128,7 +129,7 @@ def test_a_stack_moves_and_returns(swarms):
     assert [t["NodeID"] for t in new.tasks("m1", "shop_agent")] == [new.node_id("w1")]
     assert len({c.get("m1", "/services/shop_agent")["Endpoint"]["Ports"][0]["PublishedPort"] for c in (old, new)}) == 1
     assert specs(new, "shop")["shop_db"]["TaskTemplate"]["ContainerSpec"]["Image"] == PINNED
-    assert specs(new, "shop").keys() == before.keys()
+    assert specs(new, "shop").keys() == before.keys() and "sticky" not in json.dumps(specs(new, "shop"))
     assert not [t for name in finished for t in new.tasks("m1", f"shop_{name}", False) if t.get("NodeID")]
 
     written = swarms.volumes(new, "shop")[1][1] / "written on Shoal"
@@ -152,7 +153,6 @@ def test_everything_that_is_refused_is_listed(swarms):
     swarms.service("bad", "web", task=common, container={"Mounts": [
         {"Type": "bind", "Source": str(socket), "Target": "/socket"},
         {"Type": "bind", "Source": str(old.base / "only-old"), "Target": "/files"},
-        {"Type": "volume", "Target": "/anonymous"},
         {"Type": "volume", "Source": "bad{{.Task.ID}}", "Target": "/unstable"}]})
     for swarm, zone in ((old, "a"), (new, "b")):
         swarm.update("m1", f"/nodes/{swarm.node_id('m1')}", {"Labels": {"zone": zone}})
@@ -168,10 +168,10 @@ def test_everything_that_is_refused_is_listed(swarms):
         output = swarms.migrate(*flags, f"--bind={old.base}/only-old=/missing", "bad", status=1)
         refused = [line for line in output.splitlines() if line.startswith("refused: ")]
         for text in ("shares common with other", f"mounts {socket}, which belongs to Docker", "8080",
-                     "does not exist: /missing", "anonymous volume at /anonymous", "would have another name",
+                     "does not exist: /missing", "would have another name",
                      "job that is still running", "only 0 of its 1 tasks would start"):
             assert sum(text in line for line in refused) == 1, (text, output)
-        assert "8 items are refused, and nothing was changed" in output
+        assert "7 items are refused, and nothing was changed" in output
     assert specs(old, "bad") == before and not specs(new, "bad")
     assert f"mounts {socket}" not in swarms.migrate(f"--bind={socket}={socket}", "--dry-run", "bad", status=1)
     swarms.check_no_helpers()
@@ -205,15 +205,27 @@ def test_the_target_must_be_shoal(swarms):
     assert "is not Shoal, or is too old" in refusals(swarms, lambda data: data.replace(b"+shoal", b"+other"))
 
 
-def test_an_anonymous_volume_is_found_without_its_image(swarms):
-    old = swarms.old
-    container = old.ask("m1", "POST", "/containers/create", {"Image": IMAGE, "Volumes": {"/rows": {}}})["Id"]
-    image = old.ask("m1", "POST", f"/commit?container={container}", {})["Id"]
-    old.ask("m1", "DELETE", f"/containers/{container}?v=1")
-    swarms.service("hidden", "db", container={"Image": image},
-                   task={"Placement": {"Constraints": ["node.hostname==m1"]}})
-    output = refusals(swarms, lambda data: data.replace(b'"Volumes":{', b'"Unknown":{'), "hidden")
-    assert "the anonymous volume at /rows would start empty" in output
+@pytest.mark.slow
+def test_anonymous_volumes_with_data_become_those_of_their_slots(swarms):
+    old, new = swarms.old, swarms.new
+    container = old.ask("w1", "POST", "/containers/create", {"Image": IMAGE, "Volumes": {"/rows": {}}})["Id"]
+    old.ask("w1", "POST", f"/commit?container={container}&repo=rows&tag=1", {})
+    old.ask("w1", "DELETE", f"/containers/{container}?v=1")
+    swarms.service("unnamed", "db", task={"Placement": {"Constraints": ["node.hostname==w1"]}}, container={
+        "Image": "rows:1", "Mounts": [{"Type": "volume", "Target": "/unused"}], "StopSignal": "SIGCONT",
+        "StopGracePeriod": 10**9})
+    # The grace period separates the next container's creation from its start, as Docker's slower start does.
+    update = "service", "update", "--quiet", "--no-resolve-image", "unnamed_db"
+    succeed(old, "m1", *update, "--force", "--update-monitor=1ms")
+    succeed(old, "m1", *update, "--constraint-rm=node.hostname==w1")
+    task, = old.tasks("m1", "unnamed_db")
+    old.exec_in(task, "sh", "-c", "echo kept >/rows/file")
+    output = swarms.migrate("unnamed")
+    assert re.findall(r"Copying volume (\S+) on w1", output) == ["unnamed_db.rows-bc51e9.1"]
+    assert "sticky" not in output + json.dumps(specs(new, "unnamed"))
+    task, = new.tasks("m1", "unnamed_db")
+    assert new.exec_in(task, "cat", "/rows/file").stdout == "kept\n"
+    new.ask("m1", "DELETE", "/services/unnamed_db")
 
 
 def volume(source, **options):
@@ -383,7 +395,7 @@ def test_a_kept_volume_and_swapped_nodes(swarms):
     mounts = [{"Type": "volume", "Source": "kept", "Target": "/kept"}, {"Type": "volume", "Target": "/anonymous"}]
     swarms.service("kept", "app", container={"Mounts": mounts},
                    task={"Placement": {"Constraints": ["node.hostname==w1"]}})
-    flags = ["--node=w1=m1", "--node=m1=w1", "--keep-volume=kept", "--skip-anonymous-volumes", "kept"]
+    flags = ["--node=w1=m1", "--node=m1=w1", "--keep-volume=kept", "kept"]
     assert "volume kept cannot be kept" in swarms.migrate(*flags, status=1)
     (Path(old.get("w1", "/volumes/kept")["Mountpoint"]) / "theirs").touch()
     (Path(new.ask("m1", "POST", "/volumes/create", {"Name": "kept"})["Mountpoint"]) / "ours").touch()
