@@ -1,6 +1,8 @@
 """A slot has one writer, starts on no empty or outdated volume by surprise."""
 
+import json
 import shutil
+import subprocess
 
 import pytest
 from recoverylib import directory, running, shoal, succeed
@@ -145,3 +147,26 @@ def test_a_take_over_does_not_return_to_an_outdated_copy(make_cluster):
     started(swarm, "w1")
     assert not (data(swarm, "w1") / "overlap").exists()
     assert "only current data of db.1" in succeed(swarm, "m1", "node", "rm", "--force", "w1")
+
+
+@pytest.mark.slow
+@pytest.mark.docker_cli(26)
+def test_docker_deploys_writers_together_but_not_a_renamed_one(make_cluster, tmp_path):
+    def deploy(*names, prune=False):
+        """The first two services differ only in their names, and the others have another command."""
+        (file := tmp_path / "compose.json").write_text(json.dumps({"version": "3.9", "volumes": {"data": {}}, "services": {
+            name: {"image": IMAGE, "command": ["sleep", "1d" if name in ("db", "twin") else "2d"],
+                   "stop_grace_period": "0s", "volumes": ["data:/data"]} for name in names}}))
+        subprocess.run(["docker", "-H", f"unix://{swarm.socket('m1')}", "stack", "deploy", "--detach",
+                        "--resolve-image=never", f"--prune={prune}", "-c", file, "shop"], check=True, timeout=60)
+
+    swarm = make_cluster(1, 1)
+    deploy("db", "twin")
+    deploy("db", "twin", "worker")
+    assert len({swarm.wait_running("m1", f"shop_{name}", 1)[0]["NodeID"] for name in ("db", "twin", "worker")}) == 1
+    deploy("postgres", "twin", "worker")
+    wait_for("the new name waits for the old one", lambda: "waiting for service shop_db" in succeed(
+        swarm, "m1", "service", "ps", "--no-trunc", "shop_postgres"))
+    assert not swarm.tasks("m1", "shop_postgres")
+    deploy("postgres", "twin", "worker", prune=True)
+    swarm.wait_running("m1", "shop_postgres", 1)
