@@ -33,8 +33,8 @@ VIEW_LIST(stack_item);
 /* Returns true if the label shoal.rotate lets the content of the secret or config change. */
 bool stack_blob_rotates(const struct compose_blob *b);
 /* Returns the service with that name, or NULL. */
-const struct service_view *stack_service_find(const struct list_service_view *all,
-					      const char *name);
+const struct service_view *stack_listed_service(const struct list_service_view *all,
+						const char *name);
 /* Copies into `spec` the state that a redeploy must preserve from the existing service. */
 void stack_service_keep(const struct stack *s, struct service_spec *spec,
 			const struct service_view *was);

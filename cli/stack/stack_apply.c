@@ -226,7 +226,8 @@ static int blobs_ensure(struct cli *c, struct stack *s, struct err *e)
 
 /* Services */
 
-const struct service_view *stack_service_find(const struct list_service_view *all, const char *name)
+const struct service_view *stack_listed_service(const struct list_service_view *all,
+						const char *name)
 {
 	LIST_EACH (v, &all->list)
 		if (v->s.spec.name && strcmp(v->s.spec.name, name) == 0)
@@ -298,7 +299,7 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 	if (!always && stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
 		return e->code;
 	LIST_EACH (spec, &s->services) {
-		const struct service_view *was = stack_service_find(&all, spec->name);
+		const struct service_view *was = stack_listed_service(&all, spec->name);
 		const char *image = was ? strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL) : NULL;
 
 		if (stack_builds_image(s, spec->task.container->image))
@@ -392,7 +393,7 @@ struct apply_services {
 static int service_ensure(struct cli *c, const struct stack *s, struct service_spec *spec,
 			  const struct apply_services *to, struct progress_set *ret, struct err *e)
 {
-	const struct service_view *was = stack_service_find(to->all, spec->name);
+	const struct service_view *was = stack_listed_service(to->all, spec->name);
 	auto_buf body = BUF_INIT(0);
 	auto_free char *id = NULL;
 	struct progress *change;

@@ -56,8 +56,8 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	STRS_EACH (name, &s->external_networks)
 		rc = rc < 0 ? rc : stack_external_check(c, name, e);
 	LIST_EACH (spec, &s->services)
-		if (stack_service_find(&all, spec->name))
-			stack_service_keep(s, spec, stack_service_find(&all, spec->name));
+		if (stack_listed_service(&all, spec->name))
+			stack_service_keep(s, spec, stack_listed_service(&all, spec->name));
 	LIST_EACH (spec, &s->services)
 		if (resolves && !stack_builds_image(s, spec->task.container->image))
 			strs_add(&check, spec->name);

@@ -306,7 +306,7 @@ static void deploy_waits_add(struct stack *s, const struct remote_result *r,
 			     const struct list_service_view *before, struct progress_set *ret)
 {
 	LIST_EACH (spec, &s->services) {
-		const struct service_view *was = stack_service_find(before, spec->name);
+		const struct service_view *was = stack_listed_service(before, spec->name);
 
 		if (was)
 			stack_service_keep(s, spec, was);
@@ -407,7 +407,7 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 		status = cli_fail(c, &e);
 	LIST_EACH (o, &r.objects)
 		if (is_deployed_service(o))
-			wait_add(&services, o, stack_service_find(&before, o->name), NULL)
+			wait_add(&services, o, stack_listed_service(&before, o->name), NULL)
 				->verdict.completes = stack_service_is_awaited(&after, o->name);
 	if (status == 0)
 		status = progress_wait(c, &services, &options);
