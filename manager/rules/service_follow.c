@@ -192,7 +192,7 @@ bool service_may_be_converting(const struct store *view, const struct service *s
 	const struct task *t;
 	struct store_walk w;
 
-	if (!update_is_paused(s->update_status) || !task_spec_keeps_writes(&s->spec.task))
+	if (!update_is_paused(s->update_status) || !service_keeps_writes(s))
 		return false;
 	store_walk_template_tasks(&w, view, s->o.id, s->template_version);
 	while ((t = store_walk_next(&w)))

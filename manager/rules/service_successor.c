@@ -33,7 +33,7 @@ static bool mount_keeps_writes(const struct mount *m)
 					strcmp(str_or_empty(m->type), "volume") == 0);
 }
 
-bool task_spec_keeps_writes(const struct task_spec *spec)
+static bool task_spec_keeps_writes(const struct task_spec *spec)
 {
 	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++)
 		if (mount_keeps_writes(&spec->container->mounts.v[i]))
@@ -64,6 +64,11 @@ static bool writes_reach(const struct service *s, const struct task *writer,
 	return false;
 }
 
+bool service_keeps_writes(const struct service *s)
+{
+	return task_spec_keeps_writes(&s->spec.task) || service_data_mount(s);
+}
+
 /* Returns whether this deployment has started the current version on the position's data. */
 static bool data_is_updated(const struct store *view, const struct service *s,
 			    const struct task *previous)
@@ -71,7 +76,7 @@ static bool data_is_updated(const struct store *view, const struct service *s,
 	const struct task *t;
 	struct store_walk w;
 
-	if (service_canary(s) || !task_spec_keeps_writes(&s->spec.task))
+	if (service_canary(s) || !service_keeps_writes(s))
 		return false;
 	store_walk_template_tasks(&w, view, s->o.id, s->template_version);
 	while ((t = store_walk_next(&w)))
@@ -87,7 +92,7 @@ static bool data_is_updated(const struct store *view, const struct service *s,
 static bool service_is_forward_only(const struct service *s, const struct template *own,
 				    const struct template *older)
 {
-	return task_spec_keeps_writes(&s->spec.task) || task_spec_keeps_writes(&older->spec) ||
+	return service_keeps_writes(s) || task_spec_keeps_writes(&older->spec) ||
 	       (own && task_spec_keeps_writes(&own->spec)) ||
 	       (!service_canary(s) &&
 		(spec_completes(&s->spec.task) || spec_completes(&older->spec)));

@@ -28,5 +28,5 @@ const struct template *service_older_find(const struct store *view, const struct
 					  const struct template *older);
 /* Returns whether the task's process has run, or may have without the managers' knowledge. */
 bool task_may_have_run(const struct task *t);
-/* Returns whether the tasks can write to a named volume, or to data in a bind mount. */
-bool task_spec_keeps_writes(const struct task_spec *spec);
+/* Returns whether the tasks can write to a named volume, or to data in any other mount. */
+bool service_keeps_writes(const struct service *s);

@@ -516,6 +516,23 @@ static void the_old_version_never_starts_on_a_volume_that_the_new_one_has_had(vo
 	assert_int_equal(old_starts, 0);
 }
 
+static void the_old_version_never_returns_to_an_unnamed_volume_with_data(void **state)
+{
+	struct service *s = web_make(1, "pause", "stop-first");
+
+	s->facts = xcalloc(1, sizeof *s->facts);
+	*LIST_ADD(&s->facts->written) = (struct mount){.type = xstrdup("volume"),
+						       .source = xstrdup("web.data.{{.Task.Slot}}"),
+						       .target = xstrdup("/data")};
+	*LIST_ADD(&s->spec.task.container->mounts) =
+		(struct mount){.type = xstrdup("volume"), .target = xstrdup("/data")};
+	create(s);
+	flaky_submit("web", ALWAYS);
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_int_equal(old_starts, 0);
+}
+
 static void a_task_with_a_volume_may_outlast_its_deadline(void **state)
 {
 	const struct task *t;
@@ -687,6 +704,7 @@ int main(void)
 		CASE(a_dependent_stays_paused_if_its_dependency_was_rolled_back),
 		CASE(a_dependent_stays_paused_if_its_dependency_was_rolled_back_by_hand),
 		CASE(the_old_version_never_starts_on_a_volume_that_the_new_one_has_had),
+		CASE(the_old_version_never_returns_to_an_unnamed_volume_with_data),
 		CASE(a_task_with_a_volume_may_outlast_its_deadline),
 		CASE(a_shared_volume_takes_the_other_slots_forward),
 		CASE(a_slot_with_its_own_volume_keeps_its_version),
