@@ -71,8 +71,32 @@ static struct driver *run_log_driver(void)
 	return d;
 }
 
-static void run_spec_derive(struct service *job, const struct service_spec *origin)
+/* Mounts the service's unnamed volumes that hold data, under the names that its slots give them. */
+static void run_unnamed_mount(struct container_spec *to, const struct service *svc)
 {
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+
+	SERVICE_MOUNTS_EACH (m, svc) {
+		struct mount *own = NULL;
+
+		if (!str_is_set(m->source) || service_mounts_source(svc, m->source))
+			continue;
+		LIST_EACH (anonymous, &to->mounts)
+			if (mount_has_target(anonymous, m->target))
+				own = anonymous;
+		if (!own)
+			table_copy(&mount_table, own = LIST_ADD(&to->mounts), m);
+		str_set(&own->source, m->source);
+		if (stack && !own->volume)
+			own->volume = xcalloc(1, sizeof *own->volume);
+		if (stack)
+			strmap_set(&own->volume->labels, LABEL_STACK, stack);
+	}
+}
+
+static void run_spec_derive(struct service *job, const struct service *svc)
+{
+	const struct service_spec *origin = &svc->spec;
 	uint64_t one = 1;
 	struct task_spec *t = &job->spec.task;
 
@@ -81,6 +105,7 @@ static void run_spec_derive(struct service *job, const struct service_spec *orig
 		table_dup(&job_mode_table,
 			  &(struct job_mode){.max_concurrent = &one, .total_completions = &one});
 	table_copy(&task_spec_table, t, &origin->task);
+	run_unnamed_mount(t->container, svc);
 	run_labels_copy(&job->spec.labels, &origin->labels);
 	run_labels_copy(&t->container->labels, &origin->task.container->labels);
 	if (!mounts_local_volume(t)) /* otherwise the volume decides the node */
@@ -337,7 +362,7 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	job->one_off = xcalloc(1, sizeof *job->one_off);
 	job->one_off->origin = xstrdup(origin->spec.name);
 	job->one_off->timeout = run->timeout ? run->timeout : LIMIT_ONE_OFF_RUN_S * NS_PER_SEC;
-	run_spec_derive(job, &origin->spec);
+	run_spec_derive(job, origin);
 	run_overrides_apply(c, run, origin->spec.task.container, job->spec.task.container);
 	rc = run_slot_follow(c, origin, &job->spec.task, e);
 	if (rc == 0)

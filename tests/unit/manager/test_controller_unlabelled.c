@@ -4,6 +4,7 @@
 #include "unit/manager/groups_rig.h"
 
 #include "model/service/service_data.h"
+#include "model/value/one_off.h"
 
 /* ---- Services ---- */
 
@@ -477,6 +478,38 @@ static void an_image_without_the_volume_ends_the_wait(void **state)
 	assert_string_not_equal(runs_on("app", 1), "");
 }
 
+static void a_one_off_job_runs_on_the_unnamed_volumes_of_its_service(void **state)
+{
+	struct control_request run = {.op = CONTROL_SERVICE_RUN, .id = TEXT("mysql")};
+	struct service *s = plain("mysql", 1, NULL);
+	const struct service *job = NULL, *any;
+	struct store_walk w;
+
+	*LIST_ADD(&s->spec.task.container->mounts) =
+		(struct mount){.type = xstrdup("volume"), .target = xstrdup("/binlog")};
+	start_on("n2", s);
+	container_report(
+		"mysql", 1, TASK_RUNNING,
+		(struct container_status){
+			.image_volumes = PATHS("/var/lib/mysql"),
+			.written_volumes = {
+				(char *[]){TEXT("/var/lib/mysql"), TEXT("/binlog"), NULL}, 2}});
+	assert_refused(ask(run), "a second time");
+	run.one_off = &(struct one_off_request){.command = PATHS("mysqlcheck")};
+	assert_ok(ask(run), &last);
+	work();
+	for (store_walk_kind(&w, c->store, KIND_SERVICE); (any = store_walk_next(&w));)
+		job = any->one_off ? any : job;
+	assert_non_null(job);
+	assert_string_equal(run_of(job->spec.name)->node, "n2");
+	assert_int_equal(job->spec.task.container->mounts.n, 2);
+	LIST_EACH (m, &job->spec.task.container->mounts) {
+		auto_free char *name = unnamed_volume_name("mysql", 1, m->target);
+
+		assert_string_equal(m->source, name);
+	}
+}
+
 static void the_names_of_unnamed_volumes_never_change(void **state)
 {
 	auto_free char *name = unnamed_volume_name("shop_db", 1, "/var/lib/mysql/");
@@ -542,6 +575,7 @@ int main(void)
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
 		SWARM_TEST(unnamed_volumes_without_data_outlast_an_update_but_not_their_node),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
+		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
 		SWARM_TEST(a_service_waits_for_a_writer_that_its_deployment_has_not_sent),
 	};
