@@ -23,6 +23,7 @@
 #include "manager/rules/removed_services.h"
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_depends.h"
+#include "manager/rules/service_facts.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
@@ -77,6 +78,7 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 		service_gate_open(s);
 	control_protection_changed(c, NULL, s, c->restored != NULL);
 	service_bindings_inherit(c->view, s, c->out);
+	service_facts_begin(c->view, s);
 	changes_create(c->out, &s->o);
 	changes_create(c->out, service_template_make(s, c->now_ns));
 	str_set(&c->answer->id, s->o.id);

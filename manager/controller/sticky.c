@@ -172,7 +172,8 @@ static bool service_is_fresh(const struct store *s, const struct service *svc,
 		return svc->sticky->fresh;
 	copies = service_slot_copies(s, svc, 1);
 	free(copies.nodes.v);
-	return !copies.nodes.n && !copies.silent && !copies.excluded;
+	return !copies.silent &&
+	       ((!copies.nodes.n && !copies.excluded) || service_follows_new_readers(s, svc));
 }
 
 /*

@@ -218,6 +218,50 @@ static bool service_reads_data(const struct store *s, const struct service *svc)
 	return ret;
 }
 
+/* Docker's client sends services in any order, and a reader creates its volumes on each node. */
+void service_facts_begin(const struct store *s, struct service *svc)
+{
+	struct bytes volumes;
+
+	if (!svc->client_run || !service_may_read_data(svc))
+		return;
+	volumes = service_slot_volumes(s, svc, 1, "");
+	if (volumes.n && !service_volume_holder(s, svc, 1, &volumes)) {
+		if (!svc->facts)
+			svc->facts = xcalloc(1, sizeof *svc->facts);
+		svc->facts->first_run = svc->client_run;
+	}
+	free(volumes.p);
+}
+
+bool service_follows_new_readers(const struct store *s, const struct service *svc)
+{
+	const char *stack = svc->client_run ? stack_of_member(&svc->o) : NULL;
+	const struct service *other;
+	struct store_search w;
+	struct bytes data;
+	size_t all;
+	bool ret;
+
+	if (!stack)
+		return false;
+	data = service_slot_data(s, svc, 1, "");
+	all = data.n;
+	stack_members_start(&w, s, KIND_SERVICE, stack);
+	while ((other = stack_members_next(&w, stack))) {
+		struct bytes theirs;
+
+		if (!other->facts || other->facts->first_run != svc->client_run)
+			continue;
+		theirs = service_slot_volumes(s, other, 1, "");
+		sticky_digest_remove(&data, &theirs);
+		free(theirs.p);
+	}
+	ret = data.n < all && !service_volume_holder(s, svc, 1, &data);
+	free(data.p);
+	return ret;
+}
+
 bool service_facts_are_outdated(const struct store *s, const struct service *svc)
 {
 	return !(svc->facts && svc->facts->reads) && service_reads_data(s, svc);

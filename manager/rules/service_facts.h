@@ -17,6 +17,10 @@ struct mount_facts *service_facts_derive(const struct store *s, const struct ser
 bool mount_facts_equal(const struct mount_facts *a, const struct mount_facts *b);
 /* Returns whether the service is in a stack, and mounts a local volume read-only. */
 bool service_may_read_data(const struct service *svc);
+/* Records whether a new service that may read data has arrived before any of its volumes. */
+void service_facts_begin(const struct store *s, struct service *svc);
+/* Returns whether the new service's volumes exist only because readers were sent just before it. */
+bool service_follows_new_readers(const struct store *s, const struct service *svc);
 /* Returns whether the facts have yet to say that the service reads another one's data. */
 bool service_facts_are_outdated(const struct store *s, const struct service *svc);
 /*

@@ -13,7 +13,9 @@ struct mount_facts {
 	bool unnamed;                  /* its tasks have unnamed volumes that outlast them */
 	struct strs shared;            /* the sources that are not on a disk of one node */
 	char *home;                    /* the node that has the directories of its Compose file */
-	bool reads; /* it mounts the data of another service of its stack read-only */
+	bool reads;         /* it mounts the data of another service of its stack read-only */
+	uint64_t first_run; /* the run of Docker's client that created it before any of its volumes
+			     */
 	struct table_rest *rest;
 };
 extern const struct table mount_facts_table;

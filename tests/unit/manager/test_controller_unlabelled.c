@@ -546,6 +546,31 @@ static void a_service_waits_for_a_writer_that_its_deployment_has_not_sent(void *
 	assert_string_equal(runs_on("postgres", 1), "n1");
 }
 
+static void a_writer_starts_on_volumes_that_its_deployments_readers_have_created(void **state)
+{
+	docker_create(reader("nginx", 3, "static"), 7);
+	REPORT("n2", "static");
+	REPORT("n3", "static");
+	docker_create(plain("app", 1, "static"), 7);
+	time_pass(MINUTE);
+	assert_string_not_equal(runs_on("app", 1), "");
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_string_equal(runs_on("nginx", slot), runs_on("app", 1));
+}
+
+static void a_writer_waits_if_the_volumes_of_readers_may_have_data(void **state)
+{
+	REPORT("n2", "older");
+	docker_create(reader("nginx", 3, "older"), 7);
+	docker_create(reader("caddy", 3, "static"), 7);
+	REPORT("n2", "older", "static");
+	REPORT("n3", "older", "static");
+	docker_create(plain("app", 1, "older"), 7);
+	docker_create(plain("later", 1, "static"), 8);
+	assert_says(why_waits("app"), "several nodes have volumes");
+	assert_says(why_waits("later"), "several nodes have volumes");
+}
+
 int main(void)
 {
 #define SWARM_TEST(name) cmocka_unit_test_setup_teardown(name, swarm_begin, swarm_end)
@@ -578,6 +603,8 @@ int main(void)
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
 		SWARM_TEST(a_service_waits_for_a_writer_that_its_deployment_has_not_sent),
+		SWARM_TEST(a_writer_starts_on_volumes_that_its_deployments_readers_have_created),
+		SWARM_TEST(a_writer_waits_if_the_volumes_of_readers_may_have_data),
 	};
 
 	return RUN_TESTS(tests);
