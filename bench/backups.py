@@ -68,16 +68,16 @@ def verification_figures(api: Any, service: str, directory: Path, key: str) -> d
 
 def backup_figures(target: Any, directory: Path) -> dict[str, float]:
     api = target.api
+    service, _ = sticky_service(api, target.image, ["sh", "-c", LINGER], "/data")
+    spec = api.ask("GET", f"/services/{service}")
+    spec["Spec"]["Labels"]["shoal.backup"] = "0 0 1 1 *"  # so that no backup comes before the measured one
+    spec["Spec"]["Labels"]["shoal.backup.verify.command"] = "test -s /data/0"
+    api.ask("POST", f"/services/{service}/update?version={spec['Version']['Index']}", spec["Spec"])
     (directory / "password").write_text("benchmark\n")
     subprocess.run([target.cli, "-H", f"unix://{api.path}", "backup", "enable", "--repository", directory / "shoal",
                     "--password-file", directory / "password"], capture_output=True, check=True)
     shutil.copytree(directory / "shoal", directory / "plain")
     key = min((directory / "shoal/keys").iterdir(), key=lambda path: path.stat().st_mtime).name
-    service, _ = sticky_service(api, target.image, ["sh", "-c", LINGER], "/data")
-    spec = api.ask("GET", f"/services/{service}")
-    spec["Spec"]["Labels"]["shoal.backup"] = "0 0 1 1 *"  # so that the node keeps its snapshot
-    spec["Spec"]["Labels"]["shoal.backup.verify.command"] = "test -s /data/0"
-    api.ask("POST", f"/services/{service}/update?version={spec['Version']['Index']}", spec["Spec"])
     data = Path(api.ask("GET", f"/volumes/{service}")["Mountpoint"])
     for n in range(FILES):
         (data / str(n)).write_bytes(os.urandom(target.sizes.megabytes * 1_000_000 // FILES))

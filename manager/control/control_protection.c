@@ -111,6 +111,14 @@ static void uncopied_mounts_warn(struct control *c, const struct service_spec *s
 	}
 }
 
+void control_protection_prepare(const struct control *c, struct service_spec *spec)
+{
+	if (labels_protect_volumes(&spec->labels) && spec->mode.replicated &&
+	    !strmap_get(&spec->labels, STICKY_LABEL) &&
+	    control_feature_check(c->view, FEATURE_DATA_DEFAULTS, "", NULL) < 0)
+		strmap_set(&spec->labels, STICKY_LABEL, "true");
+}
+
 int control_protection_check(struct control *c, const struct service *old,
 			     const struct service_spec *spec, struct err *e)
 {

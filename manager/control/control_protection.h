@@ -7,6 +7,8 @@
 
 #include "manager/control/control.h"
 
+/* Adds the sticky label to a protected service while a manager would not bind it without one. */
+void control_protection_prepare(const struct control *c, struct service_spec *spec);
 /* Validates a spec that is valid otherwise, and adds warnings. `old` is NULL for a new service. */
 int control_protection_check(struct control *c, const struct service *old,
 			     const struct service_spec *spec, struct err *e);

@@ -266,6 +266,7 @@ int control_spec_prepare(struct control *c, struct service_spec *spec, const cha
 	int rc = control_routed_spec_check(c, spec, self, e);
 
 	spec_drop_empty(spec);
+	control_protection_prepare(c, spec);
 	if (rc == 0)
 		rc = image_check(c->view, spec->task.container->image, self, e);
 	if (rc == 0)

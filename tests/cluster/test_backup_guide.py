@@ -49,11 +49,11 @@ def test_the_guide_works_as_printed(make_cluster, reader):
         echo secret >password
         touch s3.env
         for node in m1 w2; do shoal node update --availability pause $node; done
-        shoal service create --quiet --name db --label shoal.placement.sticky=true \\
+        shoal service create --quiet --name db \\
             --mount source=data,target=/var/lib/postgresql/data db:1
         shoal node update --availability active w2""")
     sql("create table orders as select generate_series(1, 1000) as id")
-    follow("backup enable", 4)
+    follow("backup enable", 2)
     for command, expected in steps(PAGE.with_name("backup-verification.md")):
         reader.check(f"sudo {command}", expected)
     reader.prepare("echo another >new-password")
@@ -72,7 +72,7 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     reader.prepare(f"{plain_restic}test -s out/volumes/data/_data/PG_VERSION")
 
     sql("delete from orders where id > 100")
-    follow("service update", 2)
+    follow("swarm update", 2)
     swarm.tool("crash", "w1")
     wait_for("w1 is down", lambda: swarm.get("m1", "/nodes/w1")["Status"]["State"] == "down", 90)
     follow("service failover")
@@ -92,7 +92,7 @@ def test_the_guide_works_as_printed(make_cluster, reader):
 
     reader.prepare(f"""
         for name in prod staging; do
-            shoal service create --quiet --name ${{name}}_db --label shoal.placement.sticky=true \\
+            shoal service create --quiet --name ${{name}}_db \\
                 --stop-grace-period 0s --mount source=${{name}}_data,target=/data {IMAGE}
         done
         shoal backup run prod_db""")

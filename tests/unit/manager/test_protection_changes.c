@@ -582,8 +582,10 @@ static void a_rollback_that_turns_on_backups_waits_too(void **state)
 static void an_older_manager_causes_a_warning_but_no_refusal(void **state)
 {
 	level_set(FEATURE_KEEP_DELAY - 1);
-	web_deploy(ADMIN, STICKY "," KEEP("10"), RELEASE(1));
-	web_deploy("ci", STICKY "," KEEP("5"), RELEASE(2));
+	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	web_deploy("ci", KEEP("5"), RELEASE(2));
+	assert_true(label_is(labels_of("shop_web"), STICKY_LABEL, "true"));
+	assert_fails(deploy_spec(ADMIN, spec_of("db", OFF, RELEASE(1))), -EINVAL, "upgrade all");
 	assert_true(web_is_delayed() && warned("older version"));
 	level_set(FEATURE_LEVEL);
 	web_deploy("ci", STICKY "," KEEP("1"), RELEASE(2));
