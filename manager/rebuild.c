@@ -7,6 +7,7 @@
 #include "manager/manager_backup.h"
 #include "manager/rules/service_facts.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/snapshot_doubts.h"
 #include "manager/rules/stack_state.h"
@@ -34,12 +35,15 @@ bool snapshot_suits_slot(const struct store *s, const struct restic_snapshot *sn
 		return true;
 	if (!stack || !str_same(snapshot->stack, stack) || snapshot->slot != slot ||
 	    stack_service_find(s, stack, snapshot->service) ||
-	    slot_volumes_read(svc, slot, &volumes, NULL) < 0 || volumes.n != snapshot->volumes.n)
+	    slot_backup_data_read(svc, slot, &volumes, NULL) < 0)
 		return false;
 	LIST_EACH (volume, &volumes)
-		if (!strs_has(&snapshot->volumes, volume->key))
+		if (!volume_is_path(volume->key) && !strs_has(&snapshot->volumes, volume->key))
 			return false;
-	return true;
+	STRS_EACH (name, &snapshot->volumes)
+		if (!strmap_get(&volumes, name))
+			return false;
+	return snapshot->volumes.n > 0;
 }
 
 bool snapshot_restores_slot(const struct store *s, const struct restic_snapshot *snapshot,
@@ -53,7 +57,7 @@ bool snapshot_restores_slot(const struct store *s, const struct restic_snapshot 
 		return true;
 	if (snapshot->is_state ||
 	    !str_same(snapshot->stack, strmap_get(&svc->spec.labels, LABEL_STACK)) ||
-	    slot_volumes_read(svc, slot, &volumes, NULL) < 0)
+	    slot_backup_data_read(svc, slot, &volumes, NULL) < 0)
 		return false;
 	LIST_EACH (volume, &volumes)
 		if (!strs_has(&snapshot->volumes, volume->key))
@@ -355,7 +359,7 @@ static bool slot_is_covered(const struct store *s, const struct restic_snapshots
 	bool restored = false;
 
 	slot_group_find(s, svc, slot, &group);
-	(void)slot_volumes_read(svc, slot, &needed, NULL);
+	(void)slot_backup_data_read(svc, slot, &needed, NULL);
 	LIST_EACH (r, &group) {
 		const struct restic_snapshot *newest = slot_newest(s, list, r->svc, r->slot);
 

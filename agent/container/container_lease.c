@@ -8,7 +8,10 @@
 #include "agent/container/container_writers.h"
 #include "agent/container/mounts/container_volumes.h"
 #include "base/clock_boot.h"
+#include "base/path/path_pattern.h"
 #include "base/str.h"
+#include "model/service/mount.h"
+#include "model/value/host_path.h"
 
 #define RELEASED UINT64_MAX /* the deadline of a lease that has ended */
 
@@ -47,20 +50,42 @@ void volume_gates_free(struct volume_gates *gates)
 {
 	while (gates && gates->leases)
 		writers_lease_free(gates, gates->leases);
+	if (gates)
+		strs_done(&gates->replacing);
 	free(gates);
+}
+
+/* Returns whether the mount has the volume or some of the host path, other than through "/". */
+static bool mount_reaches(const struct container_mount *m, const char *name)
+{
+	auto_free char *source = NULL;
+
+	if (!volume_is_path(name) || !str_same(m->type, "bind"))
+		return str_same(m->name, name);
+	source = path_normalize(m->source);
+	return paths_overlap(source, name) && !path_is_system(source);
 }
 
 bool container_writes_to(const struct container *c, const struct strs *volumes)
 {
 	LIST_EACH (m, &c->mounts)
-		if (m->rw && m->name && strs_has(volumes, m->name))
-			return true;
+		STRS_EACH (name, volumes)
+			if (m->rw && mount_reaches(m, name))
+				return true;
 	return false;
 }
 
 void writers_each(struct engine *engine, const struct strs *volumes,
 		  void (*fn)(struct container_live *l, void *arg), void *arg)
 {
+	STRS_EACH (name, volumes) {
+		if (!volume_is_path(name))
+			continue;
+		CONTAINERS_EACH (entry, engine) /* there is no index of bind mounts */
+			if (entry->c && container_writes_to(entry->c, volumes))
+				fn(entry->c->live, arg);
+		return;
+	}
 	STRS_EACH (name, volumes) {
 		MULTIMAP_EACH (user, &engine->by_volume, name) {
 			const struct container *c = ((struct container_entry *)user->object)->c;
@@ -126,6 +151,11 @@ int engine_writers_may_start(const struct engine *engine, const struct container
 	if (engine->gates && engine->gates->host_stopping)
 		return err_set(e, -ESHUTDOWN,
 			       "cannot start container %s: the host is shutting down", c->name);
+	if (engine->gates && container_writes_to(c, &engine->gates->replacing))
+		return err_set(
+			e, -ENOLCK,
+			"cannot start container %s: a host path that it mounts is being restored",
+			c->name);
 	if (!lease || lease->deadline_ms > clock_boot_ms())
 		return 0;
 	return err_set(
@@ -223,4 +253,48 @@ bool engine_writers_release(struct engine *engine, const char *id)
 		return false;
 	writers_lease_free(engine->gates, lease);
 	return true;
+}
+
+/* ---- Host paths ---- */
+
+/* A reader of the path or above it sees the restored files, but one below it keeps the old ones. */
+static bool container_uses_path(const struct container *c, const char *name)
+{
+	LIST_EACH (m, &c->mounts) {
+		auto_free char *source = path_normalize(str_or_empty(m->source));
+
+		if (mount_reaches(m, name) &&
+		    (m->rw || (volume_is_path(name) && !path_is_within(name, source))))
+			return true;
+	}
+	return false;
+}
+
+int engine_paths_claim(struct engine *engine, const struct strmap *paths, struct err *e)
+{
+	struct strs *replacing = &volume_gates_of(engine)->replacing;
+
+	if (replacing->n)
+		return err_set(e, -EAGAIN, "waiting for another restore of host paths");
+	CONTAINERS_EACH (entry, engine) {
+		bool active = false;
+
+		if (entry->c)
+			writer_note_active(entry->c->live, &active);
+		LIST_EACH (path, paths)
+			if (active && container_uses_path(entry->c, path->key))
+				return err_set(
+					e, -EBUSY,
+					"container %.100s on the target node is using %.200s; "
+					"stop it",
+					entry->c->name, path->key);
+	}
+	LIST_EACH (path, paths)
+		strs_add(replacing, path->key);
+	return 0;
+}
+
+void engine_paths_release(struct engine *engine)
+{
+	strs_done(&engine->gates->replacing);
 }

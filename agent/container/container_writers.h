@@ -12,7 +12,8 @@
 struct volume_gates {
 	struct writers_freeze *freezes;
 	struct writers_lease *leases;
-	bool host_stopping; /* engine_shutdown_step() has been called */
+	struct strs replacing; /* see engine_paths_claim() */
+	bool host_stopping;    /* engine_shutdown_step() has been called */
 };
 
 /* ---- container_lease.c ---- */

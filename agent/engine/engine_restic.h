@@ -14,6 +14,7 @@
 
 struct engine;
 struct restic;
+struct tool_mount;
 
 /* Everything is copied, including the descriptors. Only the first two and `done` are required. */
 struct restic_command {
@@ -37,6 +38,10 @@ struct restic_command {
 	/* For agent/mover: a directory to back up or, if it is writable, to restore into. */
 	const char *dir, *dir_target;
 	bool dir_writable;
+	uint64_t dir_inode; /* as in struct tool_mount */
+	/* As in struct tool_config. These are not copied, and must stay valid until `done`. */
+	const struct tool_mount *covers;
+	size_t n_covers;
 	/* Optional. Receives each line of stderr, which may have credentials. It may cancel too. */
 	void (*error_line)(void *arg, const char *line);
 	/* Optional. Receives the first digits of a snapshot's ID whenever restic retries its file.

@@ -28,6 +28,7 @@ void engine_container_sizes(struct engine *engine, const struct strs *ids, engin
 
 /* The node's snapshots and other copies of volumes; see agent/mover/README.md. */
 struct copies_size {
+	int64_t idle_bytes; /* of the snapshots that only speed up the next backups */
 	int64_t count;
 	int64_t bytes; /* allocated to their files, including blocks that reflinks share */
 };
@@ -44,3 +45,5 @@ typedef void (*engine_compared)(void *arg, int status, struct buf *changes, cons
  */
 void engine_container_changes(struct engine *engine, const struct container *c,
 			      engine_compared done, void *arg);
+/* Deletes those snapshots, and reports only `idle_bytes`. Otherwise it is like the above. */
+void engine_snapshots_prune(struct engine *engine, engine_copies_sized done, void *arg);

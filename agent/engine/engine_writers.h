@@ -1,7 +1,8 @@
 /*
  * Control over the containers that can write to some local volumes. Call it on the event loop.
  *
- * `volumes` has their names as its keys, and is read only during the call.
+ * `volumes` has their names as its keys, and is read only during the call. A name may be a host
+ * path (model/value/host_path.h).
  */
 #pragma once
 
@@ -41,3 +42,10 @@ bool engine_writers_have_stopped(struct engine *engine, const struct strmap *vol
  * -ESHUTDOWN if the host is shutting down.
  */
 int engine_writers_may_start(const struct engine *engine, const struct container *c, struct err *e);
+
+/*
+ * Keeps the writers of the host paths from starting. One caller at a time has such a claim, and
+ * others get -EAGAIN. Returns -EBUSY if a container uses one of the paths.
+ */
+int engine_paths_claim(struct engine *engine, const struct strmap *paths, struct err *e);
+void engine_paths_release(struct engine *engine);

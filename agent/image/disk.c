@@ -14,6 +14,8 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_sizes.h"
 #include "agent/image/disk_impl.h"
 #include "base/limits/swarm/worker.h"
 #include "base/log.h"
@@ -220,6 +222,38 @@ const char *engine_disk_pressure(const struct engine *engine)
 
 /* ---- Periodic measurements ---- */
 
+static void disk_collect_if_due(struct disk *d)
+{
+	if ((d->settings.collect && (d->full || d->settings.max_age_ns)) || disk_drops_archive(d))
+		disk_collect(d);
+}
+
+static void snapshots_on_dropped(void *arg, int status, const struct copies_size *size,
+				 const struct err *e)
+{
+	struct disk *d = arg;
+
+	d->drops_snapshots = false;
+	(void)disk_measure(d);
+	if (d->timer)
+		disk_collect_if_due(d);
+	engine_release(d->engine);
+}
+
+/* Idle snapshots go before images and logs, because losing them costs only time. */
+static void disk_reclaim(struct disk *d)
+{
+	if (d->drops_snapshots)
+		return;
+	if (!engine_disk_is_short(d->engine) || !engine_mover_is_busy(d->engine)) {
+		disk_collect_if_due(d);
+		return;
+	}
+	d->drops_snapshots = true;
+	engine_hold(d->engine);
+	engine_snapshots_prune(d->engine, snapshots_on_dropped, d);
+}
+
 static void disk_check(uv_timer_t *timer)
 {
 	struct disk *d = timer->data;
@@ -235,8 +269,7 @@ static void disk_check(uv_timer_t *timer)
 	disk_logs_update(d);
 	disk_shipped_update(d);
 	engine_log_archive_poll(d->engine);
-	if ((d->settings.collect && (d->full || d->settings.max_age_ns)) || disk_drops_archive(d))
-		disk_collect(d);
+	disk_reclaim(d);
 	d->streak = pressure == d->pressure ? 0 : d->streak + 1;
 	if (d->streak < (d->pressure ? CHECKS_TO_END : CHECKS_TO_BEGIN))
 		return;

@@ -44,6 +44,7 @@ struct disk {
 	unsigned streak;   /* consecutive measurements that contradict `pressure` */
 	unsigned fault_streak; /* and those that contradict `fault` */
 	bool exhausted;        /* as reported; see engine_disk_is_full() */
+	bool drops_snapshots;  /* it waits for engine_snapshots_prune() */
 	/* disk_age.c */
 	struct disk_ages *ages; /* NULL until it is first needed */
 	/* disk_logs.c */

@@ -138,6 +138,16 @@ const struct volume_orders *activity_context(const struct activity *x)
 	return &x->engine->mover->state->context;
 }
 
+char *activity_repository_dir(const struct activity *x)
+{
+	const struct repository *r = activity_context(x)->repository;
+	const char *location = r ? str_or_empty(r->location) : "";
+
+	return *location == '/' || str_has_prefix(location, "local:/")
+		       ? xstrdup(strchr(location, '/'))
+		       : NULL;
+}
+
 const struct engine_mover_link *activity_link(const struct activity *x)
 {
 	return x->engine->mover->link.hub ? &x->engine->mover->link : NULL;

@@ -84,6 +84,8 @@ bool activity_is_for(const struct activity *x, const struct container *c);
 bool activity_is_for_group(const struct activity *x, const struct container *c);
 /* Returns the latest orders, without their list: the swarm's ID and the repository. */
 const struct volume_orders *activity_context(const struct activity *x);
+/* Returns the repository's directory, or NULL for a server. The caller frees it. */
+char *activity_repository_dir(const struct activity *x);
 /* Returns the link to the swarm, or NULL. Activities are interrupted when it changes. */
 const struct engine_mover_link *activity_link(const struct activity *x);
 /* Like stream_connect(), to the activity of `order.peer` that has the same copy or lease. */

@@ -6,6 +6,10 @@
  *
  * The snapshot's number comes from a listing of the repository. If that is incomplete, it gets
  * none.
+ *
+ * A snapshot with files that were read in place (files/in_place.h) is saved with the tag
+ * TAG_UNCHECKED instead of RESTIC_TAG_SHOAL, so nothing takes it for a backup. It gets the real tag
+ * only after the check that those files have not changed. Otherwise the backup takes another.
  */
 #include "agent/mover/backup.h"
 
@@ -18,16 +22,21 @@
 #include "agent/mover/snapshot.h"
 #include "agent/mover/tools/restic_cache.h"
 #include "agent/mover/tools/restic_report.h"
+#include "agent/tool/tool.h"
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/id.h"
+#include "base/limits/snapshot.h"
 #include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/tools.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
+#include "model/value/host_path.h"
 
 #define PARENT_FILE "parent" /* in the copy */
+#define TAG_UNCHECKED "shoal-unchecked"
 #define HISTORY_BYTES 6
 #define SHORT_ID_LEN 8
 
@@ -35,6 +44,11 @@ struct backup {
 	struct repository_work w;
 	struct backup_command *command;
 	struct snapshot *snapshot;
+	struct backup_files files;
+	LIST_OF(struct tool_mount) covers; /* the parts that restic reads in place */
+	struct strs unchecked; /* the snapshots that are left to forget; the last is a parent */
+	unsigned attempts;     /* snapshots that it has taken */
+	struct cancel cancel;
 	char *repository_id;
 	struct strs stamp; /* the arguments with the snapshot's date and number */
 	struct buf listed;
@@ -44,12 +58,32 @@ struct backup {
 	bool parent_failed;  /* restic has complained about it */
 	bool parent_damaged; /* the repository has lost some of the parent's data */
 	bool parent_suspect; /* restic has failed on a file without a reason, which may be that */
-	bool stopped;
+	bool stopped, ending;
 	char *saved; /* the new snapshot's ID, which is abbreviated at first */
 };
 
-static void backup_end(struct backup *b)
+static void covers_free(struct backup *b)
 {
+	while (b->covers.n)
+		free((char *)(uintptr_t)b->covers.v[--b->covers.n].target);
+	free(TAKE_PTR(b->covers.v));
+}
+
+static void backup_release(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+
+	backup_files_release(&b->files, b->w.dir);
+}
+
+static void backup_on_released(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+
+	fd_close_at(&b->files.lock); /* if the thread has not started */
+	covers_free(b);
+	strs_done(&b->unchecked);
+	cancel_done(&b->cancel);
 	if (!b->w.err.code)
 		str_set(&b->w.x->result.snapshot, b->saved);
 	activity_end(b->w.x, b->w.err.code, &b->w.err);
@@ -60,6 +94,39 @@ static void backup_end(struct backup *b)
 	strs_done(&b->stamp);
 	buf_done(&b->listed);
 	free(b);
+}
+
+static void backup_end(struct backup *b);
+
+static void backup_on_cleaned(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup *b = arg;
+
+	b->w.restic = NULL;
+	if (status < 0)
+		log_warn("cannot remove the snapshots with the tag " TAG_UNCHECKED ": %s",
+			 err_text(e));
+	strs_done(&b->unchecked);
+	backup_end(b);
+}
+
+static void backup_end(struct backup *b)
+{
+	CLEANUP(strs_done) struct strs args = {0};
+
+	b->ending = true;
+	if (!b->unchecked.n || b->stopped) {
+		b->w.job = (struct job){.run = backup_release, .done = backup_on_released};
+		engine_job_start(b->w.x->engine, &b->w.job, JOB_THREAD);
+		return;
+	}
+	strs_add(&args, "forget");
+	STRS_EACH (id, &b->unchecked)
+		strs_add(&args, id);
+	*LIST_ADD(&args) = NULL;
+	repository_work_run(&b->w, &(struct restic_command){.args = (const char *const *)args.v,
+							    .timeout_ms = LIMIT_BACKUP_FORGET_MS,
+							    .done = backup_on_cleaned});
 }
 
 /* ---- After restic ---- */
@@ -96,6 +163,12 @@ static void backup_on_recorded(struct job *j)
 	backup_end(b);
 }
 
+static void backup_record_start(struct backup *b)
+{
+	b->w.job = (struct job){.run = backup_record, .done = backup_on_recorded};
+	engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
+}
+
 static void backup_save(struct backup *b);
 
 static void backup_repeat_without_parent(struct backup *b)
@@ -129,6 +202,105 @@ static void backup_on_forgotten(void *arg, int status, struct buf *output, const
 	backup_end(b);
 }
 
+/* ---- After restic has read files in place ---- */
+
+static void backup_snapshot(struct backup *b);
+static void backup_on_waiting(void *arg, const struct err *why);
+
+/* Finds the snapshot that `restic tag` has saved in place of the unchecked one. */
+static void backup_on_tagged_listed(void *arg, int status, struct buf *output, const struct err *e)
+{
+	json_auto_t *list = json_loads(buf_text(output), 0, NULL);
+	struct backup *b = arg;
+	const char *id = NULL;
+	json_t *each;
+	size_t i;
+
+	b->w.restic = NULL;
+	json_array_foreach (list, i, each)
+		if (str_has_prefix(
+			    str_or_empty(json_string_value(json_object_get(each, "original"))),
+			    b->saved))
+			id = json_string_value(json_object_get(each, "id"));
+	if (id && restic_id_is_valid(id)) {
+		b->w.err = ERR_INIT;
+		free(b->unchecked.v[--b->unchecked.n]);
+		str_set(&b->saved, id);
+		backup_record_start(b);
+		return;
+	}
+	if (!repository_work_fails(&b->w, status, e))
+		(void)err_set(&b->w.err, -EIO, "restic has not tagged snapshot %.8s", b->saved);
+	backup_end(b);
+}
+
+/* An append-only server keeps the original, so only a listing tells whether it has succeeded. */
+static void backup_on_tagged(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup *b = arg;
+	auto_free char *tags = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE "%s",
+					 b->w.x->order.service_name);
+
+	b->w.restic = NULL;
+	(void)repository_work_fails(&b->w, status, e);
+	if (b->stopped)
+		backup_end(b);
+	else
+		repository_work_run(
+			&b->w, &(struct restic_command){
+				       .args = (const char *[]){"snapshots", "--json", tags, NULL},
+				       .read_only = true,
+				       .output_max = LIMIT_REPOSITORY_LIST,
+				       .done = backup_on_tagged_listed});
+}
+
+static void backup_check(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+
+	j->status = backup_files_check(b->w.x, &b->files, &b->cancel, &j->err);
+}
+
+/* restic also fails if a file vanishes, so the check comes before its error. */
+static void backup_on_checked(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+	const char *args[] = {"tag", "--add=" RESTIC_TAG_SHOAL, "--remove=" TAG_UNCHECKED, b->saved,
+			      NULL};
+
+	if (j->status == -ESTALE && !b->stopped) {
+		b->w.err = ERR_INIT;
+		if (b->attempts < LIMIT_IN_PLACE_ATTEMPTS) {
+			backup_snapshot(b);
+			return;
+		}
+		(void)err_wrap(&j->err,
+			       "the disk has no space for a copy of all files, and those that were "
+			       "read in place have changed in %d attempts; free some space",
+			       LIMIT_IN_PLACE_ATTEMPTS);
+	}
+	if (repository_work_fails(&b->w, j->status, &j->err))
+		backup_on_failed(b);
+	else
+		repository_work_run(&b->w,
+				    &(struct restic_command){.args = args,
+							     .lock_wait_ms = LIMIT_IN_PLACE_LOCK_MS,
+							     .waiting = backup_on_waiting,
+							     .done = backup_on_tagged});
+}
+
+static void backup_check_start(struct backup *b, int status, const struct err *e)
+{
+	if (!repository_work_fails(&b->w, status, e) && !b->saved)
+		(void)err_set(&b->w.err, -EPROTO, "restic has not named its snapshot");
+	if (b->saved)
+		strs_add(&b->unchecked, b->saved);
+	b->w.job = (struct job){.run = backup_check, .done = backup_on_checked};
+	engine_job_start(b->w.x->engine, &b->w.job, JOB_THREAD);
+}
+
+/* ---- restic ---- */
+
 static void backup_on_saved(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct backup *b = arg;
@@ -139,10 +311,11 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 	    (b->parent_damaged || (status == -EIO && b->parent_failed))) {
 		/* It is damaged, or was forgotten since the listing. */
 		backup_repeat_without_parent(b);
+	} else if (b->covers.n) {
+		backup_check_start(b, status, e);
 	} else if (complete && b->saved) {
 		b->w.err = ERR_INIT; /* it was too late to stop it */
-		b->w.job = (struct job){.run = backup_record, .done = backup_on_recorded};
-		engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
+		backup_record_start(b);
 	} else {
 		(void)repository_work_fails(&b->w, status, e);
 		if (!b->w.err.code)
@@ -157,8 +330,6 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 			backup_on_failed(b);
 	}
 }
-
-/* ---- restic ---- */
 
 static void backup_on_line(void *arg, const char *line)
 {
@@ -216,12 +387,20 @@ static void backup_save(struct backup *b)
 	auto_free char *snapshot = xasprintf("%s/" COPY_SNAPSHOT, b->w.dir);
 	CLEANUP(strs_done) struct strs args = {0};
 
+	covers_free(b);
+	LIST_EACH (part, &b->files.in_place.parts)
+		if (part->omitted)
+			*LIST_ADD(&b->covers) = (struct tool_mount){
+				.source = part->source,
+				.target = xasprintf("%s/%s", snapshot, part->path),
+				.inode = part->inode};
 	strs_add(&args, "backup");
 	strs_add(&args, "--json");
 	*LIST_ADD(&args) = xasprintf("--host=%s", activity_context(b->w.x)->cluster);
 	*LIST_ADD(&args) = b->parent ? xasprintf("--parent=%s", b->parent) : xstrdup("--force");
-	*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE
-				     "%s," RESTIC_TAG_SLOT "%" PRIu64 "," RESTIC_TAG_HISTORY "%s",
+	*LIST_ADD(&args) = xasprintf("--tag=%s," RESTIC_TAG_SERVICE "%s," RESTIC_TAG_SLOT "%" PRIu64
+				     "," RESTIC_TAG_HISTORY "%s",
+				     b->covers.n ? TAG_UNCHECKED : RESTIC_TAG_SHOAL,
 				     o->service_name, o->slot, b->history);
 	if (str_is_set(o->stack))
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
@@ -235,13 +414,18 @@ static void backup_save(struct backup *b)
 		strs_add(&args, "--tag=" RESTIC_TAG_MANUAL);
 	STRS_EACH (arg, &b->stamp)
 		strs_add(&args, arg);
-	LIST_EACH (volume, &o->volumes)
-		*LIST_ADD(&args) = xasprintf(RESTIC_VOLUMES "/%s", volume->key);
+	LIST_EACH (volume, &o->volumes) {
+		auto_free char *name = volume_dir_name(volume->key);
+
+		*LIST_ADD(&args) = xasprintf(RESTIC_VOLUMES "/%s", name);
+	}
 	*LIST_ADD(&args) = NULL;
 	repository_work_run(&b->w, &(struct restic_command){.args = (const char *const *)args.v,
 							    .background = true,
 							    .dir = snapshot,
 							    .dir_target = RESTIC_VOLUMES,
+							    .covers = b->covers.v,
+							    .n_covers = b->covers.n,
 							    .line = backup_on_line,
 							    .error_line = backup_on_error_line,
 							    .waiting = backup_on_waiting,
@@ -278,16 +462,20 @@ static void backup_describe(struct job *j)
 	LIST_EACH (volume, &b->w.x->order.volumes) {
 		struct volume v = {0};
 
+		if (volume_is_path(volume->key)) /* it has no creation time that a restore keeps */
+			continue;
 		if (j->status == 0)
 			j->status = volume_read_plain(snapshot, volume->key, &v, &j->err);
 		(void)buf_addf(&volumes, "%s %" PRId64 "\n", volume->key, v.created_ns);
 		table_done(&volume_table, &v);
 	}
-	crypto_sha256(volumes.p, volumes.len, hash);
+	crypto_sha256(buf_text(&volumes), volumes.len, hash);
 	hex_encode(hash, HISTORY_BYTES, b->history);
 	if (file_read_at(AT_FDCWD, path, &parent) == 0 && restic_id_is_valid(parent.p))
 		b->parent = buf_take(&parent);
 	backup_listing_read(b);
+	if (b->unchecked.n)
+		str_set(&b->parent, b->unchecked.v[b->unchecked.n - 1]);
 }
 
 static void backup_on_described(struct job *j)
@@ -337,6 +525,15 @@ static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t
 							    .done = backup_on_listed});
 }
 
+static void backup_snapshot(struct backup *b)
+{
+	b->attempts++;
+	strs_done(&b->stamp);
+	str_set(&b->parent, NULL);
+	str_set(&b->saved, NULL);
+	b->snapshot = snapshot_take_for_backup(b->w.x, &b->files, backup_on_snapshot, b);
+}
+
 static void backup_on_command(void *arg, int status, const struct err *e)
 {
 	struct backup *b = arg;
@@ -345,7 +542,7 @@ static void backup_on_command(void *arg, int status, const struct err *e)
 	if (repository_work_fails(&b->w, status, e))
 		backup_end(b);
 	else
-		b->snapshot = snapshot_take(b->w.x, backup_on_snapshot, b);
+		backup_snapshot(b);
 }
 
 static void backup_start(struct activity *x)
@@ -355,6 +552,8 @@ static void backup_start(struct activity *x)
 	struct err e = ERR_INIT;
 
 	b->w = (struct repository_work){.x = x, .dir = activity_copy_dir(x)};
+	b->files.lock = -1;
+	cancel_init(&b->cancel);
 	b->repository_id = xstrdup(r ? r->id : NULL);
 	if (!b->repository_id)
 		(void)err_set(&e, -ENOENT,
@@ -376,8 +575,11 @@ static void backup_stop(struct activity *x)
 	struct backup *b = x->state;
 
 	b->stopped = true;
+	cancel_signal(&b->cancel);
+	if (b->ending && b->w.restic)
+		engine_restic_cancel(b->w.restic);
 	/* The removal of an incomplete snapshot is left to finish. */
-	if (b->w.err.code != -ENODATA)
+	if (b->w.err.code != -ENODATA && !b->ending)
 		(void)repository_work_fails(&b->w, -ECANCELED, NULL);
 	if (b->command)
 		backup_command_cancel(b->command);

@@ -5,6 +5,9 @@
  * volume's _data and a checked volume.json reach the copy. It takes no lock, so that neither a full
  * repository nor the lock of a lost server prevents a restore.
  *
+ * Each host path has a run of restic of its own, which writes to the path's stage (path_restore.h).
+ * A trial has its host paths in the copy instead.
+ *
  * A trial (backup.h) reads nothing from restic's cache, which would hide damage in the repository.
  * It takes a lock, so that retention cannot make it fail. restic checks the hash of everything that
  * it downloads, so a trial omits what only protects lasting volumes: reading the files back,
@@ -19,6 +22,8 @@
 #include "agent/mover/backup.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/holes.h"
+#include "agent/mover/files/path_restore.h"
+#include "agent/volume/idle_snapshots.h"
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
 #include "base/fs/below.h"
@@ -36,6 +41,13 @@ struct fetch {
 	struct repository_work w;
 	char *scratch;
 	int scratch_fd;
+	char *repository;           /* its directory, or NULL */
+	struct strmap volumes;      /* the order's, except for the host paths that get stages */
+	struct path_restores paths; /* those */
+	LIST_OF(int) stages;        /* their descriptors */
+	size_t runs;                /* of `restic restore`: one for each stage, and then the rest */
+	int target_fd;              /* borrowed; what the current run writes to */
+	uint64_t restored_bytes;    /* by the earlier runs */
 	struct cancel cancel;
 	uv_timer_t timer;    /* watches the free space */
 	uint64_t free_bytes; /* before the restore */
@@ -119,14 +131,41 @@ static int volume_adopt(const struct fetch *f, const struct strmap_entry *volume
 			    e);
 }
 
+/* Moves a trial's host path into the copy, if the snapshot has files of it. */
+static int path_adopt(const struct fetch *f, const char *path, struct err *e)
+{
+	auto_free char *name = volume_dir_name(path);
+	auto_free char *data = xasprintf("%s/%s/_data", &RESTIC_VOLUMES[1], name);
+	auto_free char *to = xasprintf("%s/" COPY_NEXT "/%s", f->w.dir, name);
+	auto_free char *to_data = xasprintf("%s/_data", to);
+	auto_close int fd = open_below(f->scratch_fd, data, O_PATH);
+	struct stat st;
+
+	if (fd == -ENOENT)
+		return 0;
+	if (fd < 0 || fstat(fd, &st) < 0 || (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode)))
+		return err_set(e, -EINVAL, "it is neither a directory nor a file");
+	if (dir_make(to, 0700, e) < 0)
+		return e->code;
+	return renameat(f->scratch_fd, data, AT_FDCWD, to_data) < 0
+		       ? err_sys(e, "cannot create %s", to_data)
+		       : 0;
+}
+
 static int fetch_complete(struct fetch *f, struct err *e)
 {
-	const struct strmap *volumes = &f->w.x->order.volumes;
+	const struct strmap *volumes = &f->volumes;
 	auto_free char *next = xasprintf("%s/" COPY_NEXT, f->w.dir);
 
+	LIST_EACH (p, &f->paths.list)
+		if (path_stage_complete(p, saved_name(&f->w.x->order, p->path), &f->cancel, e) < 0)
+			return err_wrap(e, "cannot use %.200s of the snapshot", p->path);
+	if (path_restores_write(f->w.dir, &f->paths, e) < 0 || dir_make(next, 0700, e) < 0)
+		return e->code;
 	LIST_EACH (volume, volumes) {
 		struct volume v = {0};
-		int rc = volume_adopt(f, volume, &v, e);
+		int rc = volume_is_path(volume->key) ? path_adopt(f, volume->key, e)
+						     : volume_adopt(f, volume, &v, e);
 
 		table_done(&volume_table, &v);
 		if (rc < 0)
@@ -162,6 +201,12 @@ static void fetch_on_closed(uv_handle_t *handle)
 		activity_end(f->w.x, f->w.job.status, &f->w.job.err);
 	cancel_done(&f->cancel);
 	fd_close_at(&f->scratch_fd);
+	LIST_EACH (fd, &f->stages)
+		fd_close_at(fd);
+	free(f->stages.v);
+	path_restores_done(&f->paths);
+	strmap_done(&f->volumes);
+	free(f->repository);
 	free(f->scratch);
 	free(f->w.dir);
 	free(f);
@@ -194,17 +239,17 @@ static bool fetch_locks(const struct fetch *f)
 	return f->trial && r && !r->rehearsal;
 }
 
-static uint64_t free_bytes(const struct fetch *f)
+static uint64_t free_bytes(int fd)
 {
 	struct statvfs disk;
 
-	return fstatvfs(f->scratch_fd, &disk) < 0 ? 0 : (uint64_t)disk.f_bavail * disk.f_frsize;
+	return fstatvfs(fd, &disk) < 0 ? 0 : (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
 /* Checks that `bytes` fit without using the space that is reserved for other writers. */
-static int space_check(const struct fetch *f, uint64_t bytes, struct err *e)
+static int space_check(const struct fetch *f, int fd, uint64_t bytes, struct err *e)
 {
-	int rc = file_check_space(f->scratch_fd, bytes);
+	int rc = file_check_space(fd, bytes);
 
 	return rc == 0 ? 0
 		       : err_code(e, rc,
@@ -214,22 +259,114 @@ static int space_check(const struct fetch *f, uint64_t bytes, struct err *e)
 				  f->trial ? "" : ", or choose another with --node");
 }
 
+/* Returns what the run with this number writes to. */
+static int run_target(const struct fetch *f, size_t run)
+{
+	return run < f->stages.n ? f->stages.v[run] : f->scratch_fd;
+}
+
+static size_t runs_count(const struct fetch *f)
+{
+	return f->stages.n + (f->volumes.n > 0);
+}
+
+static bool fds_share_disk(int a, int b)
+{
+	struct stat x, y;
+
+	return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev;
+}
+
+/* restic tells only the size of the whole snapshot, so that must fit on all disks together. */
+static int total_space_check(const struct fetch *f, struct err *e)
+{
+	uint64_t bytes = f->w.x->result.progress.total;
+
+	for (size_t run = 1; run < runs_count(f); run++) {
+		bool counted = false;
+
+		for (size_t i = 0; i < run; i++)
+			counted |= fds_share_disk(run_target(f, i), run_target(f, run));
+		bytes -= counted ? 0 : MIN_OF(bytes, free_bytes(run_target(f, run)));
+	}
+	return space_check(f, run_target(f, 0), bytes, e);
+}
+
 /* restic reports no progress of a restore, so the loss of free space stands for it. */
 static void fetch_on_timer(uv_timer_t *timer)
 {
 	struct fetch *f = container_of(timer, struct fetch, timer);
 	struct volume_progress *progress = &f->w.x->result.progress;
+	uint64_t used = f->free_bytes - MIN_OF(f->free_bytes, free_bytes(f->target_fd));
 	struct err e = ERR_INIT;
 
-	progress->bytes =
-		MIN_OF(f->free_bytes - MIN_OF(f->free_bytes, free_bytes(f)), progress->total);
+	progress->bytes = MIN_OF(f->restored_bytes + used, progress->total);
 	activity_report(f->w.x);
-	(void)repository_work_fails(&f->w, space_check(f, 0, &e), &e);
+	(void)repository_work_fails(&f->w, space_check(f, f->target_fd, 0, &e), &e);
 }
+
+static void fetch_restore(struct fetch *f);
 
 static void fetch_on_restored(void *arg, int status, struct buf *output, const struct err *e)
 {
-	(void)fetch_advances(arg, status, e, true);
+	struct fetch *f = arg;
+
+	if (fetch_advances(f, status, e, f->runs >= runs_count(f)))
+		fetch_restore(f);
+}
+
+static void include_add(const struct fetch *f, const char *volume, struct strs *args)
+{
+	auto_free char *name = volume_dir_name(saved_name(&f->w.x->order, volume));
+
+	*LIST_ADD(args) = xasprintf("--include=" RESTIC_VOLUMES "/%s", name);
+}
+
+/* Starts the next run of `restic restore`. */
+static void fetch_restore(struct fetch *f)
+{
+	const struct path_restore *p = f->runs < f->stages.n ? &f->paths.list.v[f->runs] : NULL;
+	CLEANUP(strs_done) struct strs args = {0};
+	struct stat st = {0};
+
+	strs_add(&args, "restore");
+	strs_add(&args, f->trial ? "--no-cache" : "--verify");
+	strs_add(&args, "--target=/restore");
+	if (p)
+		include_add(f, p->path, &args);
+	for (size_t i = 0; !p && i < f->volumes.n; i++)
+		include_add(f, f->volumes.v[i].key, &args);
+	strs_add(&args, f->w.x->order.snapshot);
+	*LIST_ADD(&args) = NULL;
+	f->target_fd = run_target(f, f->runs++);
+	(void)fstat(f->target_fd, &st);
+	f->restored_bytes = f->w.x->result.progress.bytes;
+	f->free_bytes = free_bytes(f->target_fd);
+	(void)uv_timer_start(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
+	repository_work_run(&f->w, &(struct restic_command){.args = (const char *const *)args.v,
+							    .read_only = !fetch_locks(f),
+							    .dir = p ? p->stage : f->scratch,
+							    .dir_inode = st.st_ino,
+							    .dir_target = "/restore",
+							    .dir_writable = true,
+							    .done = fetch_on_restored});
+}
+
+static void fetch_make_space(struct job *j)
+{
+	struct fetch *f = container_of(j, struct fetch, w.job);
+	auto_free char *volumes = xasprintf("%s/volumes", f->w.x->engine->config.data_root);
+
+	if (total_space_check(f, NULL) < 0)
+		(void)idle_snapshots_drop(volumes);
+	j->status = total_space_check(f, &j->err);
+}
+
+static void fetch_on_space(struct job *j)
+{
+	struct fetch *f = container_of(j, struct fetch, w.job);
+
+	fetch_on_restored(f, j->status, NULL, &j->err);
 }
 
 static void fetch_on_measured(void *arg, int status, struct buf *output, const struct err *e)
@@ -237,30 +374,12 @@ static void fetch_on_measured(void *arg, int status, struct buf *output, const s
 	struct fetch *f = arg;
 	json_auto_t *stats = json_loads(buf_text(output), 0, NULL);
 	json_int_t bytes = json_integer_value(json_object_get(stats, "total_size"));
-	CLEANUP(strs_done) struct strs args = {0};
-	struct err failure = *e;
 
 	f->w.x->result.progress.total = (uint64_t)MAX_OF(bytes, 0);
-	if (status == 0)
-		status = space_check(f, f->w.x->result.progress.total, &failure);
-	if (!fetch_advances(f, status, &failure, false))
+	if (!fetch_advances(f, status, e, false))
 		return;
-	strs_add(&args, "restore");
-	strs_add(&args, f->trial ? "--no-cache" : "--verify");
-	strs_add(&args, "--target=/restore");
-	LIST_EACH (volume, &f->w.x->order.volumes)
-		*LIST_ADD(&args) = xasprintf("--include=" RESTIC_VOLUMES "/%s",
-					     saved_name(&f->w.x->order, volume->key));
-	strs_add(&args, f->w.x->order.snapshot);
-	*LIST_ADD(&args) = NULL;
-	f->free_bytes = free_bytes(f);
-	(void)uv_timer_start(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
-	repository_work_run(&f->w, &(struct restic_command){.args = (const char *const *)args.v,
-							    .read_only = !fetch_locks(f),
-							    .dir = f->scratch,
-							    .dir_target = "/restore",
-							    .dir_writable = true,
-							    .done = fetch_on_restored});
+	f->w.job = (struct job){.run = fetch_make_space, .done = fetch_on_space};
+	engine_job_start(f->w.x->engine, &f->w.job, JOB_THREAD);
 }
 
 /* Runs a command that describes the order's snapshot. */
@@ -349,6 +468,18 @@ static void trial_list(struct fetch *f)
 
 /* ---- Starting ---- */
 
+static int stages_create(struct fetch *f, struct err *e)
+{
+	const struct activity *x = f->w.x;
+
+	if (path_restores_begin(x->engine, &x->order, f->repository, f->w.dir, &f->paths, e) < 0)
+		return e->code;
+	LIST_EACH (p, &f->paths.list)
+		if ((*LIST_ADD(&f->stages) = path_stage_open(p, e)) < 0)
+			return e->code;
+	return 0;
+}
+
 static void fetch_prepare(struct job *j)
 {
 	struct fetch *f = container_of(j, struct fetch, w.job);
@@ -359,6 +490,11 @@ static void fetch_prepare(struct job *j)
 		j->status = j->err.code;
 	else if ((f->scratch_fd = open(f->scratch, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
 		j->status = err_sys(&j->err, "cannot open %s", f->scratch);
+	else if (!f->trial)
+		j->status = stages_create(f, &j->err);
+	LIST_EACH (volume, &f->w.x->order.volumes)
+		if (f->trial || !volume_is_path(volume->key))
+			strmap_set(&f->volumes, volume->key, volume->value);
 }
 
 static void fetch_on_prepared(struct job *j)
@@ -382,6 +518,7 @@ static struct fetch *fetch_new(struct activity *x)
 					.job = {.run = fetch_prepare, .done = fetch_on_prepared}};
 	f->scratch = xasprintf("%s/" SCRATCH, f->w.dir);
 	f->scratch_fd = -1;
+	f->repository = activity_repository_dir(x);
 	cancel_init(&f->cancel);
 	(void)uv_timer_init(x->engine->config.loop, &f->timer);
 	return f;

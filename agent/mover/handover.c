@@ -10,9 +10,11 @@
 
 #include "agent/engine/engine_transfer.h"
 #include "agent/engine/engine_volumes.h"
+#include "agent/engine/engine_writers.h"
 #include "agent/mover/files/binds.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/installation.h"
+#include "agent/mover/files/path_restore.h"
 #include "agent/mover/lease.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
@@ -37,6 +39,9 @@ struct handover {
 	struct job job;
 	bool working, stopped;
 	struct strs claimed;
+	struct strmap paths; /* the names of the host paths that an installation replaces */
+	bool paths_read, paths_claimed;
+	bool all_claimed;      /* of an installation */
 	struct strs kept;      /* the volumes that hold what an installation has replaced */
 	struct strmap renamed; /* the retired volumes, with their new names */
 	struct err busy;       /* why not all volumes are claimed */
@@ -58,6 +63,9 @@ static void claims_release(struct handover *h)
 	STRS_EACH (name, &h->claimed)
 		volume_claims_transferred(h->x->engine->volumes, name, VOLUME_IMPORT);
 	strs_done(&h->claimed);
+	if (h->paths_claimed)
+		engine_paths_release(h->x->engine);
+	h->paths_claimed = h->all_claimed = false;
 }
 
 static int claim_take(struct handover *h, const char *name, struct err *e)
@@ -79,6 +87,7 @@ static void handover_closed(uv_handle_t *timer)
 	activity_end(h->x, h->job.status, &h->job.err);
 	strs_done(&h->claimed);
 	strs_done(&h->kept);
+	strmap_done(&h->paths);
 	free(h->dir);
 	free(h);
 }
@@ -210,7 +219,7 @@ static void prepare_run(struct job *j)
 
 	j->status = installation_check(x->engine, &x->order, &j->err);
 	for (size_t i = 0; j->status == 0 && (t = prepare_template(&x->order, i)); i++)
-		j->status = bind_sources_check(t, &j->err);
+		j->status = bind_sources_check(t, &x->order, &j->err);
 }
 
 static void prepare_checked(struct job *j)
@@ -236,11 +245,32 @@ const struct activity_action prepare_action = {
 
 /* ---- ORDER_INSTALL ---- */
 
+static void install_paths_read(struct job *j)
+{
+	struct handover *h = handover_of(j);
+	CLEANUP(path_restores_done) struct path_restores r = {0};
+
+	j->status = path_restores_read(h->dir, &r, &j->err);
+	LIST_EACH (p, &r.list)
+		host_path_aliases_add(&h->x->order, p->path, p->real, &h->paths);
+}
+
+static void install_on_paths_read(struct job *j)
+{
+	handover_of(j)->paths_read = j->status == 0;
+	handover_again(handover_of(j), ORDER_RUNNING, j->status < 0 ? RETRY_MS : 0);
+}
+
 static int install_claim(struct handover *h, struct err *e)
 {
+	if (h->paths.n && engine_paths_claim(h->x->engine, &h->paths, e) < 0)
+		return e->code;
+	h->paths_claimed = h->paths.n;
 	LIST_EACH (volume, &h->x->order.volumes) {
 		CLEANUP(strs_done) struct strs users = {0};
 
+		if (volume_is_path(volume->key))
+			continue;
 		engine_volume_active_users(h->x->engine, volume->key, &users);
 		if (users.n)
 			return err_set(
@@ -250,6 +280,7 @@ static int install_claim(struct handover *h, struct err *e)
 		if (claim_take(h, volume->key, e) < 0)
 			return e->code;
 	}
+	h->all_claimed = true;
 	return 0;
 }
 
@@ -259,7 +290,7 @@ static void install_run(struct job *j)
 	struct handover *h = handover_of(j);
 	const struct activity *x = h->x;
 
-	if (h->claimed.n < x->order.volumes.n && installation_is_done(h->dir, NULL) == 0) {
+	if (!h->all_claimed && installation_is_done(h->dir, NULL) == 0) {
 		j->err = h->busy;
 		j->status = h->busy.code;
 	} else {
@@ -278,7 +309,8 @@ static void install_done(struct job *j)
 		return;
 	}
 	STRS_EACH (name, &h->kept) {
-		volume_event_emit(h->x->engine, name, NULL, "create", NULL);
+		if (!volume_is_path(name))
+			volume_event_emit(h->x->engine, name, NULL, "create", NULL);
 		strs_add(&h->x->result.kept, name);
 	}
 	for (size_t i = 0; j->status == 0 && i < h->claimed.n; i++) {
@@ -297,6 +329,10 @@ static void install_attempt(uv_timer_t *timer)
 	if (lease_ms) {
 		(void)err_set(&h->job.err, -EAGAIN, "waiting for the old task's lease to expire");
 		handover_again(h, ORDER_RUNNING, lease_ms);
+		return;
+	}
+	if (!h->paths_read && volumes_count_paths(&h->x->order.volumes)) {
+		handover_work(h, install_paths_read, install_on_paths_read);
 		return;
 	}
 	if (!h->deadline_ms)

@@ -14,6 +14,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "model/value/host_path.h"
 
 #define ORDERS_FILE ".orders" /* no copy's name begins with a dot */
 #define ORDERS_FILE_MAX (4 * (size_t)LIMIT_FRAME)
@@ -39,11 +40,18 @@ static TABLE_DEFINE(stored_orders, stored_orders_fields, TABLE_REST(stored_order
 
 bool order_is_valid(const struct volume_order *o)
 {
+	size_t paths = volumes_count_paths(&o->volumes);
+	bool takes_paths = o->action == ORDER_BACKUP || o->action == ORDER_FETCH ||
+			   o->action == ORDER_VERIFY || o->action == ORDER_PREPARE ||
+			   o->action == ORDER_INSTALL;
+
+	if (paths > (takes_paths ? LIMIT_SLOT_PATHS : 0))
+		return false;
 	LIST_EACH (volume, &o->volumes)
-		if (volume_name_check(volume->key, NULL) < 0)
+		if (!volume_is_path(volume->key) && volume_name_check(volume->key, NULL) < 0)
 			return false;
 	return str_is_set(o->id) && volume_name_check(o->id, NULL) == 0 && str_is_set(o->slot_id) &&
-	       str_is_set(o->service_name) && o->volumes.n <= LIMIT_SLOT_VOLUMES &&
+	       str_is_set(o->service_name) && o->volumes.n - paths <= LIMIT_SLOT_VOLUMES &&
 	       (o->copy ? volume_name_check(o->copy, NULL) == 0 : o->action != ORDER_VERIFY);
 }
 

@@ -4,6 +4,9 @@
 #include "agent/mover/snapshot.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/statvfs.h>
+#include <sys/vfs.h>
 
 #include "agent/engine/engine_writers.h"
 #include "agent/mover/files/copy.h"
@@ -14,14 +17,15 @@
 #include "base/log.h"
 #include "model/value/labels.h"
 
-#define SCAN_FILE "snapshot.scan" /* in the copy: what COPY_SNAPSHOT has */
 #define LITTLE_WORK (32ull << 20) /* see struct mirror; another live pass would gain little */
 
 struct snapshot {
 	struct activity *x;
 	snapshot_done done;
 	void *arg;
-	char *from, *to, *scan_file;
+	char *from, *dir, *to, *scan_file;
+	char *repository;           /* its directory, or NULL */
+	struct backup_files *files; /* NULL unless it is a backup's */
 	struct mirror mirror;
 	struct cancel cancel;
 	struct job job;
@@ -51,6 +55,8 @@ static void finish_run(struct job *j)
 {
 	struct snapshot *s = snapshot_of(j);
 
+	if (s->status == -ENOSPC)
+		(void)idle_snapshots_drop(s->from);
 	j->status = s->status == -ENOSPC ? dir_remove(AT_FDCWD, s->to, &j->err)
 					 : changes_save(&s->mirror.changes, s->scan_file, &j->err);
 }
@@ -67,6 +73,8 @@ static void finish_done(struct job *j)
 	s->done(s->arg, s->status, s->taken_ns, s->mirror.bytes, s->status < 0 ? &s->err : NULL);
 	scan_state_done(&s->mirror.changes);
 	cancel_done(&s->cancel);
+	free(s->dir);
+	free(s->repository);
 	free(s->from);
 	free(s->to);
 	free(s->scan_file);
@@ -183,17 +191,134 @@ static int live_passes(struct mirror *m, struct err *e)
 	}
 }
 
+/* ---- Space ---- */
+
+struct disk_bytes {
+	uint64_t total, free;
+};
+
+static struct disk_bytes disk_bytes_read(const char *dir)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct statvfs disk = {0};
+
+	if (fd >= 0)
+		(void)fstatvfs(fd, &disk);
+	return (struct disk_bytes){(uint64_t)disk.f_blocks * disk.f_frsize,
+				   (uint64_t)disk.f_bavail * disk.f_frsize};
+}
+
+/* Returns how much a backup may copy while it has the choice. */
+static uint64_t copy_budget(struct disk_bytes disk)
+{
+	return MAX_OF(disk.free - MIN_OF(disk.free, disk.total / LIMIT_BACKUP_FREE_PART),
+		      disk.free / LIMIT_BACKUP_COPY_PART);
+}
+
+/* Sets `*ret` to the directory's device, and returns whether that usually has reflinks. */
+static bool dir_may_reflink(const char *dir, dev_t *ret)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct statfs fs;
+	struct stat st;
+
+	if (fd < 0 || fstatfs(fd, &fs) < 0 || fstat(fd, &st) < 0)
+		return false;
+	*ret = st.st_dev;
+	return fs.f_type == XFS_SUPER_MAGIC || fs.f_type == BTRFS_SUPER_MAGIC;
+}
+
+/* Keeps a backup's copies within the budget: it drops idle snapshots, and then plans parts. */
+static int space_plan(struct snapshot *s, struct err *e)
+{
+	struct mirror *m = &s->mirror;
+	const struct scan scan = {
+		.dir = m->from, .volumes = m->volumes, .sources = m->sources, .cancel = m->cancel};
+	dev_t device = 0;
+	bool clones = !m->lacks_reflinks && dir_may_reflink(s->to, &device);
+	struct disk_bytes disk;
+	uint64_t needed;
+
+	in_place_reset(m->in_place);
+	if (volumes_check_source(m->from, m->volumes, e) < 0 ||
+	    copies_measure(&scan, &m->changes, clones ? &device : NULL, &needed, e) < 0)
+		return e->code;
+	if (needed > copy_budget(disk_bytes_read(s->to)))
+		(void)idle_snapshots_drop(s->from);
+	disk = disk_bytes_read(s->to);
+	/* Other snapshots may be counting on the same space. */
+	m->spare = needed <= copy_budget(disk)
+			   ? MIN_OF(disk.total / LIMIT_BACKUP_FREE_PART, disk.free) / 2
+			   : 0;
+	return m->spare || !needed ? 0 : in_place_plan(m->in_place, &scan, copy_budget(disk), e);
+}
+
+void backup_files_release(struct backup_files *files, const char *dir)
+{
+	struct disk_bytes disk = disk_bytes_read(dir);
+
+	if (files->lock >= 0 && disk.free < disk.total / LIMIT_BACKUP_FREE_PART)
+		(void)copy_snapshot_remove(dir);
+	fd_close_at(&files->lock);
+	host_sources_done(&files->sources);
+	in_place_reset(&files->in_place);
+}
+
+int backup_files_check(const struct activity *x, struct backup_files *files, struct cancel *cancel,
+		       struct err *e)
+{
+	auto_free char *from = xasprintf("%s/volumes", x->engine->config.data_root);
+
+	return in_place_check(&files->in_place,
+			      &(struct scan){.dir = from,
+					     .volumes = &x->order.volumes,
+					     .sources = &files->sources,
+					     .cancel = cancel},
+			      e);
+}
+
+/* ---- Starting ---- */
+
+static int backup_files_open(struct snapshot *s, struct err *e)
+{
+	struct backup_files *files = s->files;
+
+	if (dir_make(s->dir, 0700, e) < 0)
+		return e->code;
+	if (files->lock < 0 && (files->lock = copy_lock(s->dir)) < 0)
+		return err_code(e, files->lock, "cannot lock %s", s->dir);
+	host_sources_done(&files->sources);
+	return host_sources_find(s->x->engine, &s->x->order, s->repository, false, &files->sources,
+				 e);
+}
+
+static int first_passes(struct snapshot *s, struct err *e)
+{
+	int rc = dir_make(s->to, 0700, e);
+
+	if (rc == 0 && s->files)
+		rc = space_plan(s, e);
+	return rc < 0 ? rc : live_passes(&s->mirror, e);
+}
+
 static void live_run(struct job *j)
 {
 	struct snapshot *s = snapshot_of(j);
 
-	j->status = changes_take(s->scan_file, &s->mirror.changes, &j->err);
+	j->status = s->files ? backup_files_open(s, &j->err) : 0;
+	if (j->status == 0)
+		j->status = changes_take(s->scan_file, &s->mirror.changes, &j->err);
 	if (access(s->to, F_OK) < 0)
 		scan_state_done(&s->mirror.changes);
 	if (j->status == 0)
-		j->status = dir_make(s->to, 0700, &j->err);
-	if (j->status == 0)
-		j->status = live_passes(&s->mirror, &j->err);
+		j->status = first_passes(s, &j->err);
+	/* A backup's second plan knows whether there are reflinks, and what others have copied. */
+	if (j->status == -ENOSPC && (idle_snapshots_drop(s->from) > 0 || s->files)) {
+		scan_state_done(&s->mirror.changes);
+		j->err = ERR_INIT;
+		j->status = dir_remove(AT_FDCWD, s->to, &j->err) < 0 ? j->err.code
+								     : first_passes(s, &j->err);
+	}
 }
 
 static void live_again_run(struct job *j)
@@ -204,6 +329,7 @@ static void live_again_run(struct job *j)
 static void live_done(struct job *j)
 {
 	struct snapshot *s = snapshot_of(j);
+	CLEANUP(strmap_done) struct strmap written = {0};
 
 	if (j->status == 0)
 		j->status = cancel_check(&s->cancel, &j->err);
@@ -211,31 +337,48 @@ static void live_done(struct job *j)
 		snapshot_finish(s, j->status, &j->err);
 		return;
 	}
+	LIST_EACH (volume, &s->x->order.volumes)
+		if (!volume_is_path(volume->key))
+			strmap_set(&written, volume->key, "");
+	if (s->files)
+		LIST_EACH (source, &s->files->sources.real)
+			host_path_aliases_add(&s->x->order, source->key, source->value, &written);
 	s->freezing = true;
 	s->freezes++;
-	s->freeze = engine_writers_freeze(s->x->engine, &s->x->order.volumes, s->x->order.pause_ms,
+	s->freeze = engine_writers_freeze(s->x->engine, &written, s->x->order.pause_ms,
 					  snapshot_frozen, s);
 }
 
-struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg)
+struct snapshot *snapshot_take_for_backup(struct activity *x, struct backup_files *files,
+					  snapshot_done done, void *arg)
 {
-	auto_free char *dir = activity_copy_dir(x);
+	char *dir = activity_copy_dir(x);
 	struct snapshot *s = xcalloc(1, sizeof *s);
 
 	*s = (struct snapshot){.x = x,
 			       .done = done,
 			       .arg = arg,
+			       .files = files,
+			       .repository = files ? activity_repository_dir(x) : NULL,
+			       .dir = dir,
 			       .from = xasprintf("%s/volumes", x->engine->config.data_root),
 			       .to = xasprintf("%s/" COPY_SNAPSHOT, dir),
-			       .scan_file = xasprintf("%s/" SCAN_FILE, dir)};
-	s->mirror = (struct mirror){.for_restic = x->order.action == ORDER_BACKUP,
+			       .scan_file = xasprintf("%s/" COPY_SNAPSHOT_SCAN, dir)};
+	s->mirror = (struct mirror){.for_restic = files != NULL,
 				    .from = s->from,
 				    .to = s->to,
 				    .volumes = &x->order.volumes,
+				    .sources = files ? &files->sources : NULL,
+				    .in_place = files ? &files->in_place : NULL,
 				    .cancel = &s->cancel};
 	cancel_init(&s->cancel);
 	snapshot_work(s, live_run, live_done);
 	return s;
+}
+
+struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg)
+{
+	return snapshot_take_for_backup(x, NULL, done, arg);
 }
 
 void snapshot_cancel(struct snapshot *s)

@@ -4,6 +4,8 @@
 #pragma once
 
 #include "agent/mover/activity.h"
+#include "agent/mover/files/host_sources.h"
+#include "agent/mover/files/in_place.h"
 
 struct snapshot;
 
@@ -16,5 +18,24 @@ typedef void (*snapshot_done)(void *arg, int status, int64_t taken_ns, uint64_t 
  * never synchronously. After a failure, the snapshot is inconsistent until the next success.
  */
 struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg);
+
+/* What a backup keeps of its snapshots until its end. */
+struct backup_files {
+	int lock; /* on the copy (idle_snapshots.h), or -1 */
+	struct host_sources sources;
+	struct in_place in_place;
+};
+/*
+ * Like snapshot_take(), but with the order's host paths. If copies of all files would take too much
+ * of the disk, it leaves the old ones to be read in place.
+ */
+struct snapshot *snapshot_take_for_backup(struct activity *x, struct backup_files *files,
+					  snapshot_done done, void *arg);
+/* Calls in_place_check() for the latest snapshot. It blocks. */
+int backup_files_check(const struct activity *x, struct backup_files *files, struct cancel *cancel,
+		       struct err *e);
+/* Frees `files`, and deletes the snapshot in the copy `dir` if space is short. It blocks. */
+void backup_files_release(struct backup_files *files, const char *dir);
+
 /* Ends it early. `done` is still called. */
 void snapshot_cancel(struct snapshot *s);

@@ -13,8 +13,10 @@
 #include "base/fs/below.h"
 #include "base/limits/swarm/verification.h"
 #include "base/mem.h"
+#include "base/path/path_pattern.h"
 #include "base/str.h"
 #include "model/service/mount.h"
+#include "model/value/host_path.h"
 #include "model/value/labels.h"
 
 #define OOM_SCORE_MAX 1000
@@ -64,7 +66,7 @@ static bool tree_may_have(int parent, const char *name, bool (*matches)(mode_t m
 
 bool verify_volume_is_empty(const char *volumes, const char *name)
 {
-	auto_free char *data = xasprintf("%s/%s/_data", volumes, name);
+	auto_free char *dir = volume_dir_name(name), *data = xasprintf("%s/%s/_data", volumes, dir);
 
 	return !tree_may_have(AT_FDCWD, data, mode_is_file, 0, &(unsigned){0});
 }
@@ -102,15 +104,16 @@ static int bind_classify(const struct mount *m, struct err *e)
 }
 
 /* Fills `ret` with a bind mount of the restored volume. Its owner has it mapped like a volume. */
-static int restored_mount_make(const struct volume_order *o, const char *volumes,
+static int restored_mount_make(const struct volume_order *o, const char *data,
 			       const struct mount *m, struct mount *ret, struct err *e)
 {
 	const char *subpath = m->volume ? str_or_empty(m->volume->subpath) : "";
-	auto_free char *data = xasprintf("%s/%s/_data", volumes, m->source);
-	auto_close int root = open(data, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	auto_close int fd = root < 0 ? -errno : open_below_links(root, subpath, O_PATH);
+	auto_close int root = open(data, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	auto_close int fd = root < 0   ? -errno
+			    : *subpath ? open_below_links(root, subpath, O_PATH)
+				       : -1;
 
-	if (fd < 0)
+	if (fd < 0 && (root < 0 || *subpath))
 		return err_code(e, fd, "cannot open \"%.200s\" in the restored volume %s", subpath,
 				m->source);
 	ret->type = xstrdup("bind");
@@ -119,6 +122,18 @@ static int restored_mount_make(const struct volume_order *o, const char *volumes
 	ret->read_only = m->read_only;
 	ret->owner = xstrdup(o->service_name);
 	return 0;
+}
+
+/* Returns the restored files of the mount's volume or host path, or NULL. The caller frees it. */
+static char *restored_data_find(const struct volume_order *o, const char *volumes,
+				const struct mount *m)
+{
+	auto_free char *path = mount_host_path(m) ? path_normalize(mount_host_path(m)) : NULL;
+	const char *name = path ? path : mount_is_local_volume(m) ? m->source : NULL;
+	auto_free char *dir = name && strmap_get(&o->volumes, name) ? volume_dir_name(name) : NULL;
+	auto_free char *data = dir ? xasprintf("%s/%s/_data", volumes, dir) : NULL;
+
+	return data && (!path || access(data, F_OK) == 0) ? TAKE_PTR(data) : NULL;
 }
 
 /* Returns an enum mount_use for a mount that is not of a restored volume. */
@@ -133,10 +148,11 @@ static int mount_classify(const struct mount *m, struct err *e)
 static int mount_isolate(const struct volume_order *o, const char *volumes, const struct mount *m,
 			 struct host_config *h, struct strs *omitted, struct err *e)
 {
+	auto_free char *data = restored_data_find(o, volumes, m);
 	int use;
 
-	if (mount_is_local_volume(m) && strmap_get(&o->volumes, m->source))
-		return restored_mount_make(o, volumes, m, LIST_ADD(&h->mounts), e);
+	if (data)
+		return restored_mount_make(o, data, m, LIST_ADD(&h->mounts), e);
 	use = mount_classify(m, e);
 	if (use == MOUNT_KEPT)
 		table_copy(&mount_table, LIST_ADD(&h->mounts), m);

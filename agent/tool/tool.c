@@ -45,6 +45,15 @@ static void entry_add(struct buf *b, enum jail_entry kind, const char *first, co
 	(void)buf_addf(b, "%c%s%c%s%c", kind, first, 0, second, 0);
 }
 
+static void mount_add(struct buf *b, enum jail_entry kind, const struct tool_mount *m)
+{
+	auto_free char *inode = xasprintf("%llu", (unsigned long long)m->inode);
+
+	if (m->inode)
+		entry_add(b, JAIL_INODE, inode, "");
+	entry_add(b, kind, m->source, m->target);
+}
+
 /*
  * Adds the release's program and libraries, or else the host's, as /libexec/NAME. A release has no
  * git, and a jail has one set of libraries, so git also needs the host's ssh.
@@ -152,12 +161,10 @@ static int settings_write(const struct engine *engine, const struct tool_config 
 	}
 	if (c->network)
 		network_add(b, c->hosts);
+	for (size_t i = 0; i < c->n_covers; i++)
+		mount_add(b, JAIL_COVER, &c->covers[i]);
 	for (const struct tool_mount *m = c->mounts; m != c->mounts + c->n_mounts; m++)
-		entry_add(b,
-			  !m->writable ? JAIL_READ
-			  : m->create  ? JAIL_CREATE
-				       : JAIL_WRITE,
-			  m->source, m->target);
+		mount_add(b, !m->writable ? JAIL_READ : m->create ? JAIL_CREATE : JAIL_WRITE, m);
 	for (const struct tool_file *f = c->files; f != c->files + c->n_files; f++)
 		(void)buf_addf(b, "%c%.*s%c%s%c", JAIL_FILE, (int)f->len,
 			       f->len ? (const char *)f->text : "", 0, f->target, 0);

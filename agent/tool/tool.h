@@ -28,10 +28,11 @@ enum tool_rights {
 
 /* A directory of the host without the mounts below it. It is nodev, nosuid and noexec. */
 struct tool_mount {
-	const char *source; /* a path that no container can change */
+	const char *source; /* a path that no container can change, unless `inode` is set */
 	const char *target;
 	bool writable;
-	bool create; /* a missing source is created, but not its parent */
+	bool create;    /* a missing source is created, but not its parent */
+	uint64_t inode; /* if it is not 0, a source with another inode number is refused */
 };
 
 /* A read-only file that exists only in memory. It may be secret. */
@@ -48,6 +49,12 @@ struct tool_config {
 	const char *const *env;  /* likewise, or NULL; it may be secret */
 	const struct tool_mount *mounts;
 	size_t n_mounts;
+	/*
+	 * Files or directories that the tool sees in place of others. Each target is a path of the
+	 * host in the source of one read-only mount, which is the same for all.
+	 */
+	const struct tool_mount *covers;
+	size_t n_covers;
 	const struct tool_file *files;
 	size_t n_files;
 	enum tool_rights rights;

@@ -200,6 +200,8 @@ static void df_close(const struct df *d, struct buf *out)
 	if (d->copies.count > 0)
 		(void)buf_addf(out, ",\"VolumeCopies\":%" PRId64 ",\"VolumeCopiesSize\":%" PRId64,
 			       d->copies.count, d->copies.bytes);
+	if (d->copies.idle_bytes > 0)
+		(void)buf_addf(out, ",\"VolumeCopiesReclaimable\":%" PRId64, d->copies.idle_bytes);
 	(void)buf_adds(out, "}\n");
 }
 

@@ -8,6 +8,7 @@
 
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_volume_use.h"
+#include "agent/engine/engine_sizes.h"
 #include "agent/engine/engine_volumes.h"
 #include "api/engine_api.h"
 #include "api/error.h"
@@ -408,11 +409,33 @@ static void volume_prune(struct api_req *r)
 		engine_volumes(r->ctx, found_to_prune, r);
 }
 
+/* POST /volumes/snapshots/prune */
+
+static const struct field copies_size_fields[] = {
+	FIELD_I64(struct copies_size, 0, idle_bytes, "SpaceReclaimed", 0),
+};
+static TABLE_DEFINE(copies_size, copies_size_fields);
+
+static void snapshots_pruned(void *arg, int status, const struct copies_size *size,
+			     const struct err *e)
+{
+	if (status < 0)
+		api_reply_error(arg, e);
+	else
+		api_reply_table(arg, 200, &copies_size_table, size);
+}
+
+static void snapshot_prune(struct api_req *r)
+{
+	engine_snapshots_prune(r->ctx, snapshots_pruned, r);
+}
+
 static const struct api_route routes[] = {
 	{"GET", "/volumes", volume_list, API_BODY_NONE, NULL},
 	{"GET", "/volumes/{name:.*}", volume_inspect, API_BODY_NONE, NULL},
 	{"POST", "/volumes/create", volume_create, API_BODY_JSON, NULL},
 	{"POST", "/volumes/prune", volume_prune, API_BODY_NONE, NULL},
+	{"POST", "/volumes/snapshots/prune", snapshot_prune, API_BODY_NONE, NULL},
 	{"DELETE", "/volumes/{name:.*}", volume_delete, API_BODY_NONE, NULL},
 };
 

@@ -14,6 +14,14 @@
 #define LIMIT_CLONE_EXTENTS 256         /* extents of one clone, which blocks the file's writers */
 #define LIMIT_SNAPSHOT_PASSES 4         /* live passes before the freeze */
 #define LIMIT_SNAPSHOT_FREEZES 3        /* attempts to freeze volumes that are busy */
+#define LIMIT_BACKUP_FREE_PART 5        /* a backup's copies leave 1/5 of the disk free, */
+#define LIMIT_BACKUP_COPY_PART 10       /* or take 1/10 of the free space if that is more */
+#define LIMIT_IN_PLACE_PARTS 2000       /* files and trees that one backup reads in place */
+#define LIMIT_IN_PLACE_PATHS (512u << 10) /* bytes of their paths; see LIMIT_TOOL_SETTINGS */
+#define LIMIT_IN_PLACE_MIN (256u << 10)   /* bytes of the smallest one */
+#define LIMIT_IN_PLACE_ATTEMPTS 3         /* snapshots of one backup, while such files change */
+#define LIMIT_IN_PLACE_LOCK_MS (12 * 3600000ull) /* its wait for other backups, to tag its own */
+#define LIMIT_MOUNT_TABLE_LINE 32768 /* bytes of a mount's source and target, with escapes */
 
 #define LIMIT_SWEEP_RETRY_MS 60000  /* after unused copies could not be removed or set aside */
 #define LIMIT_INSTALL_WAIT_MS 10000 /* how long an installation waits for the volumes' users */

@@ -69,7 +69,7 @@ struct df_view {
 	uint64_t archived_logs;
 	int64_t archived_logs_size;
 	uint64_t copies; /* local snapshots and other copies of volumes */
-	int64_t copies_size;
+	int64_t copies_size, copies_idle;
 	LIST_OF(struct image_view) images;
 	LIST_OF(struct container_view) containers;
 	LIST_OF(struct df_volume) volumes;
@@ -86,6 +86,7 @@ static const struct field df_view_fields[] = {
 	FIELD_I64(T, 0, archived_logs_size, "ArchivedLogsSize", 0),
 	FIELD_U64(T, 0, copies, "VolumeCopies", 0),
 	FIELD_I64(T, 0, copies_size, "VolumeCopiesSize", 0),
+	FIELD_I64(T, 0, copies_idle, "VolumeCopiesReclaimable", 0),
 };
 #undef T
 static TABLE_DEFINE(df_view, df_view_fields);
@@ -218,8 +219,8 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 	const struct df_sum sums[] = {images_sum(c, v), containers_sum(v), volumes_sum(v),
 				      cache_sum(v)};
 	const struct df_sum logs = logs_sum(v);
-	/* The node removes a copy as soon as nothing needs it. */
-	const struct df_sum copies = {"Volume Copies", v->copies, v->copies, v->copies_size, 0};
+	const struct df_sum copies = {"Volume Copies", v->copies, v->copies, v->copies_size,
+				      v->copies_idle};
 	struct listing l;
 	int status;
 

@@ -162,13 +162,28 @@ static int64_t prune_system_cache(struct cli *c, const struct strs *filters, boo
 	return bytes == -ENOSYS ? 0 : bytes; /* earlier releases have no builder */
 }
 
+static void report_nothing(struct cli *c, const json_t *v)
+{
+}
+
+/* Snapshots have neither labels nor an age, so any filter spares them. */
+static int64_t prune_snapshots(struct cli *c, const struct strs *filters, bool all, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	int64_t bytes;
+
+	path_add(&path, "/volumes/snapshots/prune");
+	bytes = filters->n ? 0 : prune_send(c, &path, report_nothing, e);
+	return bytes == -ENOENT || bytes == -ENOSYS ? 0 : bytes; /* other daemons lack the route */
+}
+
 /* A prune command. */
 struct prune {
 	const char *what, *prompt;
 	struct {
 		prune_fn run;
 		bool all;
-	} steps[5];       /* those without a function are skipped */
+	} steps[6];       /* those without a function are skipped */
 	bool frees_space; /* it ends with the total */
 };
 
@@ -279,6 +294,8 @@ static void system_prompt(const struct flags *f, struct buf *ret)
 			     : "  - all dangling images\n");
 	(void)buf_adds(ret,
 		       flag_true(f, "all") ? "  - all build cache\n" : "  - unused build cache\n");
+	if (!filters->n)
+		(void)buf_adds(ret, "  - local snapshots that only speed up the next backups\n");
 	if (filters->n)
 		(void)buf_adds(ret, "\n  Items to be pruned will be filtered with:\n");
 	STRS_EACH (filter, filters)
@@ -295,7 +312,8 @@ int cli_system_prune(struct cli *c, const struct flags *f)
 				    {prune_networks, false},
 				    {volumes ? prune_volumes : NULL, false},
 				    {prune_images, flag_true(f, "all")},
-				    {prune_system_cache, flag_true(f, "all")}},
+				    {prune_system_cache, flag_true(f, "all")},
+				    {prune_snapshots, false}},
 				   true};
 	auto_buf prompt = BUF_INIT(CALL_PATH_MAX);
 	struct err e = ERR_INIT;

@@ -16,6 +16,7 @@
 #include "cli/text.h"
 #include "model/problem/reason.h"
 #include "model/swarm/verification.h"
+#include "model/value/host_path.h"
 #include "model/value/labels.h"
 #include "model/value/volume_kept.h"
 
@@ -161,8 +162,8 @@ static void kept_show(struct follower *x, const struct slot_view *v, const char 
 	follower_print(x, x->c->out, "%s: its volumes are on node %s", name,
 		       slot_view_node(v, op->to));
 	STRS_EACH (volume, &op->kept)
-		follower_print(x, x->c->out, "%s: what they replaced there is kept as volume %s",
-			       name, volume);
+		follower_print(x, x->c->out, "%s: what they replaced there is kept as %s%s", name,
+			       volume_is_path(volume) ? "" : "volume ", volume);
 	if (op->from && !str_same(op->from, op->to) && !slot_node_is_removed(v, op->from))
 		follower_print(
 			x, x->c->out,

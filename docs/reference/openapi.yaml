@@ -1536,6 +1536,22 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /volumes/snapshots/prune:
+    post:
+      operationId: VolumeSnapshotPrune
+      summary: Delete this host's snapshots that only speed up the next backups
+      responses:
+        "200":
+          description: The snapshots were deleted.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [SpaceReclaimed]
+                properties:
+                  SpaceReclaimed: {type: integer, description: In bytes.}
+        default: {$ref: "#/components/responses/Error"}
+
   /usage/nodes:
     get:
       operationId: NodeUsageList

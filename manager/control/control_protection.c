@@ -9,6 +9,7 @@
 #include "manager/access/access.h"
 #include "manager/rules/service_protection.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
@@ -96,7 +97,9 @@ static int slots_limit_check(const struct store *s, const struct service *old,
 static void uncopied_mounts_warn(struct control *c, const struct service_spec *spec)
 {
 	LIST_EACH (m, &spec->task.container->mounts) {
-		bool volume = mount_is_local_volume(m), left = volume || mount_stores_data(m);
+		bool volume = mount_is_local_volume(m),
+		     left = volume ||
+			    (mount_stores_data(m) && labels_ask_for(&spec->labels, STANDBY_LABEL));
 
 		LIST_EACH (other, &spec->task.container->mounts)
 			if (volume && mount_is_local_volume(other) && !other->read_only &&
@@ -106,7 +109,7 @@ static void uncopied_mounts_warn(struct control *c, const struct service_spec *s
 			*LIST_ADD(&c->answer->warnings) = xasprintf(
 				"the label %s of service %s does not cover the %s %.200s: only "
 				"writable local volumes are copied",
-				protection_label(spec), spec->name,
+				volume ? protection_label(spec) : STANDBY_LABEL, spec->name,
 				volume ? "read-only volume" : "bind mount", m->source);
 	}
 }
@@ -131,9 +134,11 @@ int control_protection_check(struct control *c, const struct service *old,
 		return -EINVAL;
 	if (!labels_protect_volumes(&spec->labels))
 		return 0;
-	if (slot_volumes_read(&as, 1, &volumes, e) < 0)
-		return err_wrap(e, "service %s cannot have the label %s", spec->name,
-				protection_label(spec));
+	if (labels_ask_for(&spec->labels, STANDBY_LABEL) &&
+	    slot_volumes_read(&as, 1, &volumes, e) < 0)
+		return err_wrap(e, "service %s cannot have the label " STANDBY_LABEL, spec->name);
+	if (!volumes.n && slot_backup_data_read(&as, 1, &volumes, e) < 0)
+		return err_wrap(e, "service %s cannot have the label " BACKUP_LABEL, spec->name);
 	strmap_done(&volumes);
 	if (slots_limit_check(c->view, old, spec, e) < 0)
 		return -EINVAL;

@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "manager/control/control_volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/snapshot_doubts.h"
 #include "manager/rules/stack_life.h"
 #include "manager/rules/volume_pairs.h"
@@ -152,6 +153,25 @@ static void recovery_warn(const struct slot_request *x)
 		     node_id_name(x->c->view, op->to), slot_standby_obstacle(x->d->standby));
 }
 
+/* Names the host paths of the group that the restore does not bring to its target. */
+static void unrestored_paths_warn(const struct slot_request *x, bool departs)
+{
+	const struct slot_operation *op = x->d->operation;
+
+	LIST_EACH (r, &x->group) {
+		CLEANUP(strmap_done) struct strmap paths = {0};
+
+		if (departs || (r == x->group.v && op->snapshot))
+			slot_paths_read(r->svc, r->slot, &paths);
+		LIST_EACH (path, &paths)
+			if (!strs_has(&op->paths, path->key))
+				WARN(x, "%s is not restored, so %s.%" PRIu64 " finds %s.",
+				     path->key, r->svc->spec.name, r->slot,
+				     departs ? "whatever its new node has at that path"
+					     : "it as it is");
+	}
+}
+
 /* ---- Restores ---- */
 
 /* Returns the request's snapshot, as far as ownership depends on it. Its texts are borrowed. */
@@ -223,6 +243,27 @@ static int source_fits(const struct slot_request *x, struct err *e)
 	return 0;
 }
 
+/*
+ * Chooses the host paths that the operation restores: those of the service that the snapshot has
+ * too. One from before a path was mounted or backed up still restores the rest.
+ */
+static int paths_choose(const struct slot_request *x, struct slot_operation *op, struct err *e)
+{
+	LIST_EACH (path, &x->d->paths)
+		if (op->foreign ? restore_source_pair(op->foreign, path->key) != NULL
+				: x->r->source && strs_has(&x->r->source->volumes, path->key))
+			strs_add(&op->paths, path->key);
+	if (!op->paths.n && x->d->volumes.n == x->d->borrowed.n)
+		return err_set(e, -EINVAL,
+			       "snapshot %.8s lacks %.200s; choose another with --snapshot",
+			       x->r->snapshot, x->d->paths.v[0].key);
+	if (!op->paths.n)
+		return 0;
+	if (op->to && target_check(x, store_node(x->c->view, op->to), e) < 0)
+		return e->code;
+	return control_feature_need(x->c, FEATURE_DATA_DEFAULTS, "restoring a host directory", e);
+}
+
 /* Refuses to replace a volume that the source uses too. */
 static int source_spare(const struct slot_request *x, const struct slot_operation *op,
 			struct err *e)
@@ -236,7 +277,9 @@ static int source_spare(const struct slot_request *x, const struct slot_operatio
 	    (!str_same(node, op->to) && !str_same(node, op->from)))
 		return 0;
 	LIST_EACH (pair, &source->pairs)
-		if (slot_mounts_volume(svc, &svc->spec.task, source->slot, pair->name))
+		if (slot_mounts_volume(svc, &svc->spec.task, source->slot, pair->name) ||
+		    slot_writes_paths(svc, &svc->spec.task, source->slot,
+				      &(struct strs){&pair->name, volume_is_path(pair->name)}))
 			return err_set(e, -EINVAL,
 				       "%s.%" PRIu64 " uses the same volume %.200s, which would be "
 				       "replaced; give the target a volume of its own",
@@ -246,13 +289,27 @@ static int source_spare(const struct slot_request *x, const struct slot_operatio
 
 /*
  * Has the node check that a token gets only volumes that it could mount. An admin's service in the
- * source's stack may have saved any others.
+ * source's stack may have saved any others. A host path has no owner, so it needs a grant.
  */
-static void source_volumes_claim(const struct access_token *t, struct restore_source *source)
+static int source_volumes_claim(const struct access_token *t, struct restore_source *source,
+				struct err *e)
 {
-	LIST_EACH (pair, &source->pairs)
-		if (access_is_scoped(t) && !grants_cover(&t->spec, GRANT_VOLUME, pair->from))
-			str_set(&pair->owner, source->stack);
+	for (size_t i = 0; access_is_scoped(t) && i < source->pairs.n; i++) {
+		struct volume_pair *pair = &source->pairs.v[i];
+
+		if (!volume_is_path(pair->from)) {
+			if (!grants_cover(&t->spec, GRANT_VOLUME, pair->from))
+				str_set(&pair->owner, source->stack);
+		} else if (!grants_cover(&t->spec, GRANT_BIND, pair->from) &&
+			   !grants_cover(&t->spec, GRANT_BIND_RO, pair->from)) {
+			return err_set(
+				e, -EACCES,
+				"the snapshot has a host directory, for which the token needs "
+				"the grant bind-ro=%.200s",
+				pair->from);
+		}
+	}
+	return 0;
 }
 
 /* Makes the operation one that restores another slot's snapshot on `node`, if that is known. */
@@ -265,18 +322,17 @@ static int foreign_build(struct slot_request *x, struct slot_operation *op, cons
 
 	source.pairs.n = 0;
 	op->foreign = table_dup(&restore_source_table, &source);
-	slot_operation_volumes(x->d, &volumes);
+	slot_own_volumes(x->d, &volumes);
 	if (control_feature_need(x->c, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE, e) < 0 ||
 	    volume_pairs_make(x->svc, x->d->slot, &volumes, op->foreign, e) < 0 ||
-	    source_spare(x, op, e) < 0 ||
+	    source_spare(x, op, e) < 0 || source_volumes_claim(x->c->token, op->foreign, e) < 0 ||
 	    (node && target_check(x, store_node(x->c->view, node), e) < 0))
 		return e->code;
-	source_volumes_claim(x->c->token, op->foreign);
 	LIST_EACH (pair, &op->foreign->pairs)
 		(void)buf_addf(&names, "%s%s as %s", names.len ? ", " : "", pair->from, pair->name);
 	WARN(x, "%s.%" PRIu64 " gets %s data of %s.%" PRIu64 ": %s.", x->svc->spec.name, x->d->slot,
-	     volumes.n < source.volumes.n ? "a part of the" : "the", source.service, source.slot,
-	     buf_text(&names));
+	     op->foreign->pairs.n < source.volumes.n ? "a part of the" : "the", source.service,
+	     source.slot, buf_text(&names));
 	return 0;
 }
 
@@ -344,6 +400,8 @@ static int kept_check(const struct slot_request *x, const char **to, struct err 
 	auto_free char *name = suffix ? xstrndup(x->r->kept, (size_t)(suffix - x->r->kept)) : NULL;
 	const struct node *n = NULL;
 
+	if (!x->d->volumes.n)
+		return err_set(e, -EINVAL, SLOT_LACKS_VOLUMES);
 	if (!name || !strmap_get(&x->d->volumes, name))
 		return err_set(e, -EINVAL,
 			       "\"%.200s\" is not a kept copy of one of its volumes, such as "
@@ -386,7 +444,10 @@ static int restore_build(struct slot_request *x, struct err *e)
 		return e->code;
 	if (!r->foreign && !r->kept && r->source && source_fits(x, e) < 0)
 		return e->code;
+	if (!r->kept && paths_choose(x, op, e) < 0)
+		return e->code;
 	recovery_warn(x);
+	unrestored_paths_warn(x, departs);
 	if (departs)
 		departure_warn(x);
 	return 0;

@@ -60,8 +60,8 @@ static void operation_record(const struct recording *x, struct slot_operation *o
 		progress_record(x, &op->progress);
 	error_record(x, r->outcome == ORDER_FAILED ? &op->error : &op->waiting);
 	op->done = r->outcome != ORDER_RUNNING;
-	for (size_t i = 0; op->done && i < MIN_OF(r->kept.n, (size_t)LIMIT_SLOT_VOLUMES); i++)
-		*LIST_ADD(&op->kept) = xstrndup(r->kept.v[i], NAME_MAX);
+	for (size_t i = 0; op->done && i < MIN_OF(r->kept.n, LIMIT_SLOT_VOLUMES + op->paths.n); i++)
+		*LIST_ADD(&op->kept) = xstrndup(r->kept.v[i], PATH_MAX);
 }
 
 /* Records what the standby knows about shutdowns. A returned lease makes its copy current. */

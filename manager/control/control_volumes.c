@@ -168,7 +168,7 @@ int slot_is_free(const struct slot_request *x, struct err *e)
 			LIMIT_SLOT_CLEANUPS);
 	if (slot_group_apply(x->c->view, &x->group, x->d, e) < 0)
 		return e->code;
-	if (x->partial && x->d->volumes.n == x->d->borrowed.n)
+	if (x->partial && !slot_has_own_data(x->d))
 		return err_set(e, -EINVAL,
 			       "it only reads its volumes; name the service that writes to them");
 	return 0;
@@ -236,7 +236,7 @@ static const struct mount *mount_left_behind(const struct slot_request *x, const
 		struct bytes name = {0};
 		bool present;
 
-		if (!mount_is_local_volume(m) && service_mount_stores_data(r->svc, m))
+		if (mount_host_path(m) && service_mount_stores_data(r->svc, m))
 			return m;
 		if (!mount_is_local_volume(m) || !m->read_only ||
 		    (volume && strmap_get(&x->d->volumes, volume)))
@@ -373,6 +373,8 @@ static int move_build(struct slot_request *x, struct err *e)
 	if (slot_is_free(x, e) < 0 || source_check(x, e) < 0 || jobs_check(x, e) < 0 ||
 	    target_find(x, &to, e) < 0)
 		return e->code;
+	if (!x->d->volumes.n)
+		return err_set(e, -EINVAL, SLOT_LACKS_VOLUMES);
 	if (to && str_same(to, x->d->node))
 		return err_set(e, -EINVAL, "it is already on node %.64s", x->r->target);
 	LIST_EACH (r, &x->group) {

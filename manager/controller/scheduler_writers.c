@@ -10,6 +10,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/str.h"
 #include "manager/controller/scheduler_impl.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
 #include "model/problem/reason.h"
@@ -240,7 +241,8 @@ bool recovery_may_concern(const struct controller_step *step, const struct task_
 	const struct slot_data *d;
 	struct store_walk w;
 
-	if (!store_count(step->store, KIND_SLOT_DATA) || !mounts_local_volume(spec))
+	if (!store_count(step->store, KIND_SLOT_DATA) ||
+	    (!mounts_local_volume(spec) && !mounts_storing_data(spec)))
 		return false;
 	for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		if (recovery_of(step, d))
@@ -259,8 +261,10 @@ bool task_follow_recovery(struct controller_scheduler *c, struct controller_step
 		const struct slot_operation *op = recovery_of(step, d);
 		auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 
-		if (!op || !service_yields_to(svc, d) || (t->node && !str_same(t->node, op->to)) ||
-		    !slot_volumes_are_mounted(d, svc, g->spec, t->slot))
+		if (!op || (t->node && !str_same(t->node, op->to)) ||
+		    !((service_yields_to(svc, d) &&
+		       slot_volumes_are_mounted(d, svc, g->spec, t->slot)) ||
+		      restore_displaces(d, svc, g->spec, t->slot)))
 			continue;
 		if (slot_operation_of(d)) {
 			(void)buf_addf(&why,

@@ -105,7 +105,7 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 
 	if ((!scheduled && !again && !renews) || !store_repository_is_writable(x->store) ||
 	    slot_operation_of(x->d) || member_is_busy(x) ||
-	    !node_id_is_ready(x->store, x->d->node) || x->d->volumes.n == x->d->borrowed.n ||
+	    !node_id_is_ready(x->store, x->d->node) || !slot_has_own_data(x->d) ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
 		return;
 	if (!slot_step_reached(x,

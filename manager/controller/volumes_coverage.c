@@ -17,6 +17,7 @@
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 
@@ -142,7 +143,7 @@ bool own_volumes_exist(const struct slot_step *x)
 		struct bytes name = {0};
 
 		sticky_digest_add(&name, volume->key);
-		ready &= !sticky_volume_is_reported(volume->key) ||
+		ready &= volume_is_path(volume->key) || !sticky_volume_is_reported(volume->key) ||
 			 node_volumes_state(x->store, x->d->node, &name) != VOLUMES_ABSENT;
 		free(name.p);
 	}

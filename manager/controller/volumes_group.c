@@ -7,6 +7,7 @@
 #include "manager/controller/job_one_off.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "model/value/one_off.h"
 
 /* ---- Stopping ---- */
@@ -55,6 +56,15 @@ static void user_stop(struct slot_step *x, const struct service *svc, const stru
 		controller_task_desire(x->step, t, TASK_SHUTDOWN);
 }
 
+static bool task_must_yield(const struct slot_step *x, const struct service *svc,
+			    const struct task *t)
+{
+	const struct template *made = store_template(x->store, t->service, t->template_version);
+
+	return (task_uses_slot_volumes(x->store, x->d, t) && service_yields_to(svc, x->d)) ||
+	       (svc && made && restore_displaces(x->d, svc, &made->spec, t->slot));
+}
+
 bool target_users_stop(struct slot_step *x, const struct slot_operation *op)
 {
 	size_t before = x->step->out->n;
@@ -67,8 +77,7 @@ bool target_users_stop(struct slot_step *x, const struct slot_operation *op)
 		const struct service *svc = store_service(x->store, t->service);
 
 		if (t->status.state < TASK_ASSIGNED || task_is_over(t) ||
-		    !controller_task_node_up(x->store, t) ||
-		    !task_uses_slot_volumes(x->store, x->d, t) || !service_yields_to(svc, x->d))
+		    !controller_task_node_up(x->store, t) || !task_must_yield(x, svc, t))
 			continue;
 		stopped = false;
 		/* One in each step, because two tasks may belong to one slot. */
@@ -79,6 +88,19 @@ bool target_users_stop(struct slot_step *x, const struct slot_operation *op)
 }
 
 /* ---- Binding ---- */
+
+/* Forgets the volumes that only mount a restored host path, so that the task creates them again. */
+static void path_volumes_forget(const struct slot_data *d, struct sticky_slot *slot)
+{
+	struct bytes names = {0};
+
+	LIST_EACH (path, &d->paths)
+		if (str_is_set(path->value) && strs_has(&d->operation->paths, path->key))
+			sticky_digest_add(&names, path->value);
+	sticky_digest_remove(&slot->seen, &names);
+	sticky_digest_remove(&slot->left, &names);
+	free(names.p);
+}
 
 /*
  * The task waits while the node does not report an installed volume, or one that the slot has had.
@@ -116,6 +138,8 @@ static void service_bind(const struct slot_step *x, const struct service *svc, c
 	LIST_EACH (r, &x->group)
 		if (r->svc == svc)
 			slot_bind(x->store, svc, edit->sticky, r->slot, node, installed);
+	if (svc == x->svc)
+		path_volumes_forget(x->d, sticky_slot_put(edit->sticky, x->d->slot));
 	changes_update(x->step->out, &svc->o, &edit->o, x->step->now_ns);
 }
 

@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "model/service/service_data.h"
 
 #define CHOOSE_AGAIN_NS (5 * NS_PER_SEC)
@@ -105,9 +106,9 @@ static bool group_follow(struct slot_step *x, const struct slot_operation *op)
 	bool same;
 
 	now->operation = x->d->operation; /* borrowed */
-	slot_operation_volumes(now, &needed);
+	slot_operation_data(now, &needed);
 	now->operation = NULL;
-	slot_operation_volumes(x->d, &copied);
+	slot_operation_data(x->d, &copied);
 	same = needed.n == copied.n;
 	LIST_EACH (volume, &needed)
 		same = same && strmap_get(&copied, volume->key);
@@ -212,6 +213,17 @@ static int target_fits(const struct slot_step *x, const struct slot_operation *o
 					  : slot_target_fits(x, node, e);
 }
 
+/* Returns the next slot whose restore has a host path in common with this one's, or NULL. */
+static const struct slot_data *path_sharer_next(const struct slot_step *x, struct store_walk *w)
+{
+	const struct slot_data *other;
+
+	while (x->d->operation->paths.n && (other = store_walk_next(w)))
+		if (restores_share_path(x->d, other))
+			return other;
+	return NULL;
+}
+
 /*
  * Prefers a node that has the data already: the slot's own for a restore, and the standby for a
  * move. A restore's next choice is a standby that can end the old task's lease.
@@ -221,9 +233,16 @@ static const char *target_choose(const struct slot_step *x, const struct slot_op
 {
 	const char *own = op->kind == OPERATION_RESTORE ? op->from : NULL;
 	const char *standby = x->d->standby ? x->d->standby->node : NULL;
+	const struct slot_data *other;
+	struct store_walk w;
 
 	if (own && slot_target_fits(x, own, NULL) == 0)
 		return own;
+	/* Services that have shared a host directory stay together. */
+	for (store_walk_kind(&w, x->store, KIND_SLOT_DATA); (other = path_sharer_next(x, &w));)
+		if (!str_same(other->service, x->d->service) && other->node &&
+		    slot_target_fits(x, other->node, NULL) == 0)
+			return other->node;
 	if (standby && (op->kind == OPERATION_MOVE || x->d->standby->lease.id) &&
 	    target_fits(x, op, standby, NULL) == 0)
 		return standby;
@@ -242,6 +261,13 @@ static bool restore_is_older(const struct slot_operation *a, const struct slot_o
  */
 static bool restore_must_wait(const struct slot_step *x, const struct slot_operation *op)
 {
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, x->store, KIND_SLOT_DATA); (d = path_sharer_next(x, &w));)
+		if (slot_operation_of(d) &&
+		    (d->operation->copy || restore_is_older(d->operation, op)))
+			return true;
 	LIST_EACH (m, &x->d->members) {
 		const struct slot_operation *other =
 			slot_operation_of(store_slot_data(x->store, m->service, m->slot));

@@ -6,6 +6,7 @@
 #include "base/limits/swarm/repository.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/service/service_data.h"
@@ -17,7 +18,7 @@
 
 static bool spec_volumes_read(const struct service_spec *spec, struct strmap *ret)
 {
-	return slot_volumes_read(&(struct service){.spec = *spec}, 1, ret, NULL) == 0;
+	return slot_backup_data_read(&(struct service){.spec = *spec}, 1, ret, NULL) == 0;
 }
 
 static void order_stop_first(struct update_config *config)

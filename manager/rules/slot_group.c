@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
@@ -401,7 +402,11 @@ int slot_group_apply(const struct store *s, const struct slot_set *group, struct
 	if (slot_volumes_read(svc, d->slot, &d->volumes, &why) == 0 || !slot_writes_volumes(svc))
 		for (size_t i = 1; i < group->n; i++)
 			member_add(s, d, group->v[i]);
-	return d->volumes.n ? 0 : err_set(e, -EINVAL, "%s", why.msg);
+	if (slot_paths_apply(s, svc, d, e) < 0)
+		return -EINVAL;
+	if (!d->volumes.n && slot_writes_volumes(svc)) /* a backup must not omit the volumes */
+		strmap_done(&d->paths);
+	return d->volumes.n || d->paths.n ? 0 : err_set(e, -EINVAL, "%s", why.msg);
 }
 
 int slot_group_volumes_check(const struct store *s, const struct slot_set *group,

@@ -15,7 +15,7 @@
 /* ---- Settings ---- */
 
 /* An older leader would end such backups, and lose track of the latest one. */
-static bool managers_know_defaults(const struct store *s)
+bool managers_know_defaults(const struct store *s)
 {
 	const struct cluster *cluster = store_cluster(s);
 	const struct node *n;
@@ -39,7 +39,7 @@ bool service_spec_allows_two_writers(const struct service_spec *spec)
 bool service_has_host_data(const struct service *svc)
 {
 	SERVICE_MOUNTS_EACH (m, svc)
-		if (service_mount_stores_data(svc, m) && !mount_is_local_volume(m))
+		if (service_mount_stores_data(svc, m) && mount_host_path(m))
 			return true;
 	return false;
 }

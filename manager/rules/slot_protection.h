@@ -16,6 +16,8 @@ struct protection {
 	const char *obstacle; /* why the swarm's standby or its failover does not apply, or NULL */
 };
 
+/* Returns whether every manager has FEATURE_DATA_DEFAULTS. */
+bool managers_know_defaults(const struct store *s);
 /* Returns the settings that are in force. `svc` may be NULL. */
 struct protection service_protection(const struct store *s, const struct service *svc);
 /* Returns whether the service has scheduled backups in a swarm with a repository. */

@@ -87,10 +87,16 @@ bool slot_mounts_volume(const struct service *svc, const struct task_spec *spec,
 	return false;
 }
 
+/* A volume with o=bind counts as the host path that it mounts (slot_paths.h). */
+static bool mount_writes_volume(const struct service *svc, const struct mount *m)
+{
+	return service_mount_is_local_volume(svc, m) && !m->read_only && !mount_host_path(m);
+}
+
 bool slot_writes_volumes(const struct service *svc)
 {
 	SERVICE_MOUNTS_EACH (m, svc)
-		if (service_mount_is_local_volume(svc, m) && !m->read_only)
+		if (mount_writes_volume(svc, m))
 			return true;
 	return false;
 }
@@ -118,21 +124,13 @@ static int volume_add(const struct service *svc, uint64_t slot, const struct mou
 
 int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *ret, struct err *e)
 {
-	const struct container_spec *c = svc->spec.task.container;
-
-	for (size_t i = 0; c && i < c->mounts.n; i++) {
-		const struct mount *m = &c->mounts.v[i];
-
-		if (mount_is_local_volume(m) && !m->read_only &&
-		    volume_add(svc, slot, m, ret, e) < 0) {
+	SERVICE_MOUNTS_EACH (m, svc) {
+		if (mount_writes_volume(svc, m) && volume_add(svc, slot, m, ret, e) < 0) {
 			strmap_done(ret);
 			return -EINVAL;
 		}
 	}
-	return ret->n ? 0
-		      : err_set(e, -EINVAL,
-				"it writes to no named local volume; bind mounts, anonymous "
-				"volumes and those of plugins are not copied");
+	return ret->n ? 0 : err_set(e, -EINVAL, SLOT_LACKS_VOLUMES);
 }
 
 static bool slot_has_one_of(const struct store *s, const struct service *svc, uint64_t slot,
@@ -337,6 +335,9 @@ int slot_target_check(const struct store *s, const struct service *svc, const st
 	else if (slot_operation_of(d) && d->operation->foreign &&
 		 n->description.feature_level < FEATURE_RESTORE_FROM)
 		why = "runs a version of Shoal that cannot restore with --from; upgrade it";
+	else if (slot_operation_of(d) && d->operation->paths.n &&
+		 n->description.feature_level < FEATURE_DATA_DEFAULTS)
+		why = "runs a version of Shoal that cannot restore host directories; upgrade it";
 	else if (n->spec.availability != AVAILABILITY_ACTIVE)
 		why = "is drained or paused";
 	else if (!scheduler_allows(&svc->spec.task, n))

@@ -9,6 +9,10 @@
 #include "model/swarm/repository.h"
 #include "model/swarm/slot_data.h"
 
+#define SLOT_LACKS_VOLUMES                                                                         \
+	"it writes to no named local volume; host directories and the volumes of plugins are not " \
+	"copied"
+
 #define store_repository(s) \
 	((const struct swarm_repository *)store_get(s, KIND_REPOSITORY, REPOSITORY_ID))
 /* Returns whether the swarm has a repository that it may write to, which a rehearsal has not. */

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 
@@ -90,7 +91,7 @@ static void pattern_tenures_add(const struct store *s, const char *pattern, int6
 	store_search_start(&w, s, store_range_stacks(KIND_SERVICE, pattern));
 	while (tenures->n < LIMIT_SCOPE_TENURES && (svc = store_search_next(&w)))
 		if (stack_pattern_matches(pattern, stack_of_member(&svc->o)) &&
-		    slot_writes_volumes(svc))
+		    service_data_mount(svc))
 			tenure_add(s, stack_of_member(&svc->o), now_ns, tenures);
 }
 

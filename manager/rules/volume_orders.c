@@ -165,6 +165,8 @@ static void prepare_order(const struct deriving *x, const char *node, const char
 	struct volume_order *o = order_add(x, node, ORDER_PREPARE, id, NULL);
 	const char *last = x->d->service;
 
+	if (o && slot_operation_of(x->d) && str_same(id, x->d->operation->id))
+		slot_operation_data(x->d, &o->volumes); /* it adds the paths that need not exist */
 	if (o && (scope & PREPARE_ESSENTIAL))
 		order_template_add(
 			o, store_template(x->store, x->d->service, x->svc->template_version));
@@ -203,7 +205,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 		strs_add(&x->out->keep, op->copy);
 	if (op->phase == OPERATION_INSTALLING) {
 		o = order_add(x, op->to, ORDER_INSTALL, op->step, op->copy);
-		order_volumes_set(x, o, slot_operation_volumes);
+		order_volumes_set(x, o, slot_operation_data);
 		if (o && operation_revokes_lease(op) && standby)
 			o->lease = xstrdup(standby->lease.id);
 	} else if (op->kind == OPERATION_MOVE) {
@@ -223,7 +225,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 			o->kept = xstrdup(op->source);
 	} else if (op->kind == OPERATION_RESTORE &&
 		   (o = order_add(x, op->to, ORDER_FETCH, op->step, op->copy))) {
-		order_volumes_set(x, o, slot_operation_volumes);
+		order_volumes_set(x, o, slot_operation_data);
 		o->snapshot = xstrdup(op->snapshot);
 		o->foreign = table_dup(&restore_source_table, op->foreign);
 		repository_add(x);
@@ -266,7 +268,7 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 /* The snapshot stays between scheduled runs, so that the next one copies only what has changed. */
 static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 {
-	auto_free char *copy = xasprintf("backup-%s", x->d->o.id);
+	auto_free char *copy = xasprintf(BACKUP_COPY_PREFIX "%s", x->d->o.id);
 	struct volume_order *o;
 
 	if (str_same(x->node, x->d->node) && service_protection(x->store, x->svc).backups)

@@ -6,8 +6,10 @@
 #include "base/buf.h"
 #include "base/str.h"
 #include "model/service/placeholder.h"
+#include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
+#include "model/value/host_path.h"
 
 #define NAMES_SHOWN 140 /* bytes of each side in an error */
 
@@ -64,7 +66,7 @@ static void values_expand(const struct service *svc, uint64_t slot, const struct
 
 static const struct mount *mount_find(const struct service *svc, uint64_t slot, const char *name)
 {
-	LIST_EACH (m, &svc->spec.task.container->mounts) {
+	SERVICE_MOUNTS_EACH (m, svc) {
 		auto_free char *mounted = slot_volume_name(svc, slot, m);
 
 		if (str_same(mounted, name))
@@ -73,16 +75,41 @@ static const struct mount *mount_find(const struct service *svc, uint64_t slot, 
 	return NULL;
 }
 
-/* Returns false if the volume has no counterpart of its own. */
+/*
+ * Returns the snapshot's only volume, or with `paths` its only host path, if the target has only
+ * one too. Otherwise returns NULL.
+ */
+static const char *only_counterpart(const struct strmap *volumes,
+				    const struct restore_source *source, bool paths)
+{
+	size_t own = volumes_count_paths(volumes), saved = 0;
+	const char *ret = NULL;
+
+	STRS_EACH (name, &source->volumes) {
+		saved += volume_is_path(name) == paths;
+		ret = volume_is_path(name) == paths ? name : ret;
+	}
+	return saved == 1 && (paths ? own : volumes->n - own) == 1 ? ret : NULL;
+}
+
+/* Pairs a host path with `only`, or else with itself. Without either, it is not restored. */
+static void path_pair_add(const char *path, const char *only, struct restore_source *source)
+{
+	if (only || strs_has(&source->volumes, path))
+		*LIST_ADD(&source->pairs) = (struct volume_pair){
+			.name = xstrdup(path), .from = xstrdup(only ? only : path)};
+}
+
+/* Returns false if the volume has no counterpart of its own. `only` may be NULL. */
 static bool pair_add(const struct service *svc, uint64_t slot, const struct strmap_entry *volume,
-		     bool alone, struct restore_source *source)
+		     const char *only, struct restore_source *source)
 {
 	const struct mount *m = mount_find(svc, slot, volume->key);
 	auto_free char *from = NULL;
 	struct volume_pair *pair;
 
 	if (m)
-		from = alone ? xstrdup(source->volumes.v[0]) : counterpart_find(svc, m, source);
+		from = only ? xstrdup(only) : counterpart_find(svc, m, source);
 	if (!m || !from)
 		return false;
 	LIST_EACH (other, &source->pairs)
@@ -106,8 +133,12 @@ int volume_pairs_make(const struct service *svc, uint64_t slot, const struct str
 	bool paired = true;
 
 	LIST_EACH (volume, volumes) {
-		paired = paired && pair_add(svc, slot, volume,
-					    volumes->n == 1 && source->volumes.n == 1, source);
+		const char *only = only_counterpart(volumes, source, volume_is_path(volume->key));
+
+		if (volume_is_path(volume->key))
+			path_pair_add(volume->key, only, source);
+		else
+			paired = paired && pair_add(svc, slot, volume, only, source);
 		(void)buf_addf(&own, "%s%s", own.len ? ", " : "", volume->key);
 	}
 	if (paired)

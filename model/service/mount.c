@@ -254,8 +254,7 @@ static bool path_is(const char *path, const char *other)
 	return rest && !*rest;
 }
 
-/* Returns whether the path belongs to the host itself, and so holds no service's data. */
-static bool path_is_system(const char *path)
+bool path_is_system(const char *path)
 {
 	/* clang-format off */
 	static const char *const trees[] = {
@@ -288,6 +287,17 @@ bool mount_stores_data(const struct mount *m)
 	if (strcmp(str_or_empty(m->type), "bind") == 0)
 		return !path_is_system(str_or_empty(m->source));
 	return mount_is_local_volume(m);
+}
+
+const char *mount_host_path(const struct mount *m)
+{
+	const struct driver *d = mount_is_local_volume(m) && m->volume ? m->volume->driver : NULL;
+	auto_free char *options =
+		d ? xasprintf(",%s,", str_or_empty(strmap_get(&d->options, "o"))) : NULL;
+
+	if (options && (strstr(options, ",bind,") || strstr(options, ",rbind,")))
+		return strmap_get(&d->options, "device");
+	return str_same(m->type, "bind") ? m->source : NULL;
 }
 
 const struct mount *mounts_storing_data(const struct task_spec *spec)

@@ -36,6 +36,10 @@ bool mount_is_local_volume(const struct mount *m);
 bool mount_stores_data(const struct mount *m);
 /* Returns the first such mount, or NULL. */
 const struct mount *mounts_storing_data(const struct task_spec *spec);
+/* Returns whether the path belongs to the host itself, and so holds no service's data. */
+bool path_is_system(const char *path);
+/* Returns the source of a bind mount, or the device of a local volume with o=bind, or NULL. */
+const char *mount_host_path(const struct mount *m);
 /* Returns whether two mounts with expanded sources can write to the same files on one node. */
 bool mounts_share_data(const struct mount *a, const struct mount *b);
 /* Returns whether the mount's target is `path`, with or without a final slash. */

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "model/value/host_path.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
 #define NUMBER_DIGITS 18
@@ -159,10 +160,15 @@ static void snapshot_add(struct restic_snapshots *list, struct listed *l)
 	s->stack = xstrdup(stack);
 	s->history = xstrdup(history);
 	s->slot = strtoull(slot, NULL, 10);
-	STRS_EACH (path, &l->paths)
+	STRS_EACH (path, &l->paths) {
+		auto_free char *name = NULL;
+
 		if (str_has_prefix(path, RESTIC_VOLUMES "/") &&
 		    consists_of(path + sizeof RESTIC_VOLUMES, NAME_CHARACTERS))
-			strs_add(&s->volumes, path + sizeof RESTIC_VOLUMES);
+			name = volume_of_dir_name(path + sizeof RESTIC_VOLUMES);
+		if (name)
+			strs_add(&s->volumes, name);
+	}
 }
 
 /* ---- The order ---- */

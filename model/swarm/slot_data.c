@@ -55,6 +55,7 @@ static const struct field slot_operation_fields[] = {
 	FIELD_U64(T, 34, sequence, NULL, 0),
 	FIELD_BOOL(T, 35, older, NULL, 0),
 	FIELD_PTR(T, 40, foreign, NULL, 0, restore_source),
+	FIELD_STRS(T, 60, paths, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_operation, slot_operation_fields, TABLE_REST(slot_operation));
@@ -162,6 +163,7 @@ static const struct field slot_data_fields[] = {
 	FIELD_STRS(T, 30, borrowed, NULL, 0),
 	FIELD_LIST(T, 31, members, "SharedWith", FIELD_OMIT, slot_member),
 	FIELD_PTR(T, 40, verification, "Verification", FIELD_OMIT, slot_verification),
+	FIELD_STRMAP(T, 60, paths, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_data, slot_data_fields, TABLE_REST(slot_data));
@@ -179,11 +181,18 @@ bool slot_data_covers(const struct slot_data *d, const char *service, uint64_t s
 	return d->slot == slot && str_same(d->service, service);
 }
 
+bool slot_has_own_data(const struct slot_data *d)
+{
+	return d->volumes.n > d->borrowed.n || d->paths.n;
+}
+
 void slot_own_volumes(const struct slot_data *d, struct strmap *ret)
 {
 	LIST_EACH (volume, &d->volumes)
 		if (!strs_has(&d->borrowed, volume->key))
 			strmap_set(ret, volume->key, volume->value);
+	LIST_EACH (path, &d->paths)
+		strmap_set(ret, path->key, path->value);
 }
 
 void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
@@ -193,6 +202,14 @@ void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
 	LIST_EACH (volume, &d->volumes)
 		if (!partial || !strs_has(&d->borrowed, volume->key))
 			strmap_set(ret, volume->key, volume->value);
+}
+
+void slot_operation_data(const struct slot_data *d, struct strmap *ret)
+{
+	slot_operation_volumes(d, ret);
+	LIST_EACH (path, &d->paths)
+		if (strs_has(&d->operation->paths, path->key))
+			strmap_set(ret, path->key, path->value);
 }
 
 char *slot_standby_obstacle(const struct slot_standby *s)

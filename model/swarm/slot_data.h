@@ -11,6 +11,8 @@
 
 /* The name of a standby's copy begins with this, so that its node never deletes it unasked. */
 #define STANDBY_COPY_PREFIX "standby-"
+/* The name of the copy with the snapshot for a slot's backups begins with this. */
+#define BACKUP_COPY_PREFIX "backup-"
 /* The ID of the order that prepares a standby for further members is the copy's with this. */
 #define STANDBY_MEMBERS_SUFFIX "-members"
 
@@ -44,6 +46,7 @@ struct slot_operation {
 	char *source;      /* for a restore without a snapshot: one of the kept volumes on `to` */
 	int64_t taken;     /* for a snapshot or failover: when the data was current */
 	uint64_t sequence; /* for a snapshot: its position in the repository's order, or 0 */
+	struct strs paths; /* for a snapshot: those of the slot's host paths that it restores */
 	struct restore_source *foreign; /* set if another slot has taken the snapshot */
 	bool older; /* of a restore: the repository has a newer snapshot of the slot */
 	bool automatic;
@@ -204,6 +207,11 @@ struct slot_data {
 	/* The names of its group's volumes, each with the stack that must own it, or "". */
 	struct strmap volumes;
 	struct strs borrowed; /* those that only other members write to; its backups lack them */
+	/*
+	 * Its own host paths (host_path.h), each with the volume that mounts it, or "". Only
+	 * backups have them.
+	 */
+	struct strmap paths;
 	LIST_OF(struct slot_member) members;
 	char *error;                            /* why it has no volumes that can be copied */
 	uint64_t takeover;                      /* the latest one (generation.h) that it has seen */
@@ -239,10 +247,14 @@ static inline bool slot_data_holds(const struct slot_data *d)
 
 /* Returns whether the slot is the one of `d` or another member of its group. */
 bool slot_data_covers(const struct slot_data *d, const char *service, uint64_t slot);
-/* Fills the empty `ret` with the volumes that the slot's backups have. */
+/* Returns whether the slot writes to a volume or host path, and so has something to back up. */
+bool slot_has_own_data(const struct slot_data *d);
+/* Fills the empty `ret` with the volumes and host paths that the slot's backups have. */
 void slot_own_volumes(const struct slot_data *d, struct strmap *ret);
 /* Fills the empty `ret` with the volumes that the slot's operation installs. */
 void slot_operation_volumes(const struct slot_data *d, struct strmap *ret);
+/* Adds those volumes, and the host paths that it restores. */
+void slot_operation_data(const struct slot_data *d, struct strmap *ret);
 /* Returns why the standby's node could not run the group's tasks, or NULL. The text is borrowed. */
 char *slot_standby_obstacle(const struct slot_standby *s);
 /* Returns whether the copy may lack writes from before a clean stop. `s` may be NULL. */

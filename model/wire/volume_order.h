@@ -51,8 +51,8 @@ struct volume_order {
 	char *slot_id;   /* the ID of the struct slot_data */
 	char *service, *service_name, *stack;
 	uint64_t slot;
-	struct strmap volumes; /* as in struct slot_data */
-	struct strs spared;    /* likewise */
+	struct strmap volumes; /* as in struct slot_data, with any of its `paths` */
+	struct strs spared;    /* as in struct slot_data */
 	char *copy;            /* a name for a directory */
 	char *peer;            /* a node's ID */
 	char *peer_addr;       /* its "IP:PORT", if this node connects */

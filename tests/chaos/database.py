@@ -87,7 +87,7 @@ class Database:
         with self.lock:
             self.disconnect()
             self.volume = f"data{next(self.volume_numbers)}"
-            self.journal = self.world.cluster.base / self.volume
+            self.journal = self.world.cluster.base / f"{self.volume}.sock"  # a name that backups leave out
             self.journal.mkdir()
             for name in ("writers", "log"):
                 (self.journal / name).touch()

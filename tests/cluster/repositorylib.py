@@ -13,6 +13,7 @@ from waiting import let_pass, wait_for
 PASSWORD = "correct horse battery staple"
 STACK_LABEL = "com.docker.stack.namespace"
 LONG_S = 120
+NO_DATA = ".sock"  # a host path with this suffix is no data of its service, so restores leave it alone
 
 
 def shoal(swarm, node, *argv):
@@ -67,7 +68,7 @@ class Ledger:
     def __init__(self, swarm, name, node=None, labels=None, via="m1"):
         self.swarm, self.name, self.via = swarm, name, via
         self.volumes = [f"{name}_data", f"{name}_wal"]
-        self.log = swarm.base / f"{name}.starts"
+        self.log = swarm.base / f"{name}.starts{NO_DATA}"
         self.log.write_text("")
         mounts = [{"Type": "volume", "Source": volume, "Target": f"/{i}"} for i, volume in enumerate(self.volumes)]
         swarm.ask(via, "POST", "/services/create", {

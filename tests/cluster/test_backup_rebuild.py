@@ -6,7 +6,7 @@ import json
 import subprocess
 
 import pytest
-from repositorylib import LONG_S, PASSWORD, Ledger, Repository, fails, ok, snapshots, volume_path
+from repositorylib import LONG_S, NO_DATA, PASSWORD, Ledger, Repository, fails, ok, snapshots, volume_path
 from samplerepository import write_key
 from swarmlib import BIN, IMAGE
 from waiting import assert_stays, wait_for
@@ -49,7 +49,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     ok(swarm, "m1", "swarm", "init", "--autolock")
     join(swarm, "w1", "m1")
     repository = Repository(swarm.base).create().enable(swarm)
-    log = swarm.base / "starts"
+    log = swarm.base / f"starts{NO_DATA}"
     log.write_text("")
     (tmp_path / "key").write_text(SECRET)
     (tmp_path / "compose.yaml").write_text(STACK.format(image=IMAGE, log=log))

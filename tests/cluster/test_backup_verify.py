@@ -11,7 +11,7 @@ import outside
 import pytest
 from movelib import small_disk
 from proxylib import fetch
-from repositorylib import LONG_S, Repository, fails, ok, shoal, snapshots, volume_path
+from repositorylib import LONG_S, NO_DATA, Repository, fails, ok, shoal, snapshots, volume_path
 from swarmlib import IMAGE
 from waiting import wait_for
 
@@ -122,7 +122,7 @@ def test_the_container_has_the_settings_of_a_task_and_no_way_out(swarm, reposito
         [ "$SLOT $(cat /run/secrets/key /settings | tr a-z A-Z) $(ulimit -n)" = "1 HUSHHUSH 777" ]
         [ $(awk '{print $2}' /proc/self/uid_map) != 0 ]; [ $(stat -c %u /data/value) = 0 ]; touch /data/new
         [ "$(cat /plain/file /single)" = "$(echo host; echo host)" ]; ! (echo x >/single) || exit 1
-        [ -z "$(find /writable /sockets /many /deep /other -mindepth 1)" ]; [ ! -e /socket ]; touch /writable/new"""
+        [ -e /writable/file ]; [ -z "$(find /sockets /many /deep /other -mindepth 1)" ]; [ ! -e /socket ]; touch /writable/new"""
     binds = {"writable": "writable", "single": "writable/file", "plain": "plain,readonly", "many": "many,readonly",
              "deep": "deep,readonly", "sockets": "sockets,readonly", "socket": "sockets/listener,readonly"}
     db = Service(swarm, "closed", "--secret=key", "--config=settings", "--env=SLOT={{.Task.Slot}}",
@@ -136,14 +136,15 @@ def test_the_container_has_the_settings_of_a_task_and_no_way_out(swarm, reposito
     ok(swarm, "m1", "service", "scale", "closed=0")  # the node then has neither the secret nor the config
     output = db.passes()
     assert {line.split()[3] for line in output.splitlines() if "ran without" in line} == {
-        f"/{name}," for name in ("writable", "sockets", "socket", "many", "deep", "other")}
+        f"/{name}," for name in ("sockets", "socket", "many", "deep", "other")}
     assert "the readiness probe has passed" in output and os.listdir(host / "writable") == ["file"]
     assert b"hush" not in (db.data.parents[1] / ".mover/.orders").read_bytes()
 
 
 @pytest.mark.slow
 def test_a_failure_of_the_application_shows_its_last_lines(swarm, repository):
-    db = Service(swarm, "broken", f"--mount=type=bind,source={swarm.base},target=/conf",
+    (swarm.base / f"conf{NO_DATA}").mkdir()
+    db = Service(swarm, "broken", f"--mount=type=bind,source={swarm.base}/conf{NO_DATA},target=/conf",
                  script=f"[ ! -e /data/torn ] || {{ seq 1000; echo torn page >&2; exit 3; }}; {IDLE}")
     db.back_up()
     assert "nothing has checked its data" in db.passes()

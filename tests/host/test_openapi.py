@@ -223,6 +223,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     assert call("NodeVolumeList", 200, target=node)["Volumes"]
     call("VolumeRemove", 204, query=f"node={node}")
     call("VolumeRemove", 404)
+    call("VolumeSnapshotPrune", 200)
     call("VolumeRemove", 204, query="force=1")
     assert call("NodeDataUsage", 200, target=node, query="type=container")["Containers"]
     assert call("SwarmImpact", 200)["Nodes"][0]["Services"]

@@ -3,7 +3,10 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/wire/volume_order.h"
 
-/* Returns an error if a source that the task needs is missing or does not respond. It blocks. */
-int bind_sources_check(const struct template *t, struct err *e);
+/*
+ * Returns an error if a source that the task needs is missing or does not respond, unless the order
+ * restores it. On a standby, a directory for data must not be empty either. It blocks.
+ */
+int bind_sources_check(const struct template *t, const struct volume_order *o, struct err *e);

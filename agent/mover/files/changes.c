@@ -14,10 +14,12 @@
 #include <sys/vfs.h>
 #include <time.h>
 
+#include "agent/mover/files/host_sources.h"
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/limits/snapshot.h"
+#include "base/str.h"
 
 #define MARGIN_NS (LIMIT_SCAN_MARGIN_MS * NS_PER_MS)
 #define BOOT_ID_LEN 40
@@ -31,6 +33,8 @@ struct walking {
 	const struct scan_state *old;
 	struct scan_state seen;
 	size_t capacity, files, name_bytes;
+	bool trusted; /* every write to the current file system changes the ctime */
+	bool on_host; /* it is in a host path */
 	/* A file's digest covers this, up to the end of the path. */
 	struct {
 		int64_t inode, size, ctime;
@@ -94,15 +98,19 @@ static struct change_digest file_compare(struct walking *w, struct scanned_file 
 	w->key.ctime = timespec_ns(f->st.st_ctim);
 	crypto_sha256(&w->key, (size_t)(strchr(w->key.path, '\0') - (char *)&w->key), hash);
 	memcpy(&d, hash, sizeof d);
-	f->settled = w->key.ctime < w->seen.settled_ns;
+	f->settled = w->trusted && w->key.ctime < w->seen.settled_ns;
 	f->changed = !w->old->n || !bsearch(&d, w->old->v, w->old->n, sizeof d, digest_order);
 	return d;
 }
 
-/* The name may have been replaced by a device, so its type is checked before it is opened. */
+/*
+ * The name may have been replaced by a device, so its type is checked before it is opened. The name
+ * "" stands for `dir` itself, which may then be any file.
+ */
 static int file_open(int dir, const char *name, struct stat *ret)
 {
-	auto_close int handle = open_below(dir, name, O_PATH);
+	auto_close int handle =
+		*name ? open_below(dir, name, O_PATH) : fcntl(dir, F_DUPFD_CLOEXEC, 0);
 	char path[40];
 	int fd;
 
@@ -171,8 +179,10 @@ static void digest_add(struct walking *w, struct change_digest d)
 static int file_walk(struct walking *w, const struct scanned_file *dir, const char *name,
 		     struct err *e)
 {
-	struct scanned_file f = {.path = w->key.path, .name = path_last_name(name), .fd = -1};
-	int rc = fstatat(dir->fd, name, &f.st, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
+	struct scanned_file f = {
+		.path = w->key.path, .name = path_last_name(name), .fd = -1, .dir = dir->fd};
+	int rc =
+		fstatat(dir->fd, name, &f.st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) < 0 ? -errno : 0;
 	struct change_digest d = file_compare(w, &f);
 	auto_close int fd = -1;
 
@@ -183,6 +193,13 @@ static int file_walk(struct walking *w, const struct scanned_file *dir, const ch
 	}
 	if (rc == -ENOENT && (w->scan->mode == SCAN_LIVE || w->scan->mode == SCAN_AGAIN))
 		return 0;
+	f.spared = w->on_host && *name &&
+		   (rc == -EXDEV || (rc == 0 && S_ISDIR(f.st.st_mode) &&
+				     host_sources_spare(w->scan->sources, name, &f.st)));
+	if (f.spared) {
+		rc = w->scan->visit(w->scan->arg, &f, e);
+		return MIN_OF(rc, 0);
+	}
 	if (rc == -EXDEV)
 		return err_set(e, rc, "%.300s is a mount point; unmount it", f.path);
 	if (rc < 0)
@@ -194,13 +211,43 @@ static int file_walk(struct walking *w, const struct scanned_file *dir, const ch
 					   : w->scan->visit(w->scan->arg, &f, e);
 	if (rc == 0 && f.settled)
 		digest_add(w, d);
-	return rc;
+	return MIN_OF(rc, 0);
+}
+
+/* Notes how far the file system of `fd` can be trusted, and syncs it for a live scan. */
+static int file_system_enter(struct walking *w, int fd, const char *path, struct err *e)
+{
+	struct statfs fs;
+
+	if (fd < 0 || fstatfs(fd, &fs) < 0)
+		return err_sys(e, "cannot open %.300s", path);
+	w->trusted = w->scan->mode == SCAN_IDLE || stamps_mapped_writes(&fs);
+	return w->scan->mode == SCAN_LIVE && syncfs(fd) < 0 ? err_sys(e, "cannot sync %.300s", path)
+							    : 0;
+}
+
+/* Walks a host path as if it were NAME/_data. */
+static int source_walk(struct walking *w, const struct strmap_entry *source, struct err *e)
+{
+	auto_free char *name = volume_dir_name(source->key);
+	auto_close int handle = open(source->value, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	struct stat st = {0};
+	auto_close int fd = handle < 0 ? -errno : file_open(handle, "", &st);
+
+	if (fd < 0 || (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode)))
+		return err_code(e, fd < 0 ? fd : -ESTALE, "cannot read the host path %.300s",
+				source->key);
+	if (file_system_enter(w, fd, source->key, e) < 0)
+		return e->code;
+	w->on_host = true;
+	(void)snprintf(w->key.path, sizeof w->key.path, "%s/_data", name);
+	return file_walk(w, &(struct scanned_file){.fd = fd}, "", e);
 }
 
 /* A removal or an import first renames the directory, and then empties it. */
 static int volume_walk(struct walking *w, int root, const char *name, struct err *e)
 {
-	auto_free char *top = xasprintf("%s/_data", name);
+	auto_free char *dir = volume_dir_name(name), *top = xasprintf("%s/_data", dir);
 	struct stat before, after;
 	int rc;
 
@@ -219,22 +266,22 @@ int changes_scan(struct scan_state *c, const struct scan *s, struct err *e)
 	auto_close int root = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct walking w = {.scan = s, .old = c};
 	bool continues = s->mode == SCAN_AGAIN || s->mode == SCAN_FROZEN;
-	struct statfs fs;
 	int rc = 0;
 
-	if (root < 0 || fstatfs(root, &fs) < 0)
+	if (root < 0)
 		return err_sys(e, "cannot open %s", s->dir);
 	changes_check_clock(c);
 	changes_sort(c);
 	w.seen.boot_ns = continues ? c->boot_ns : boot_wall_ns();
-	if (continues)
-		w.seen.settled_ns = c->settled_ns;
-	else if (s->mode == SCAN_IDLE || stamps_mapped_writes(&fs))
-		w.seen.settled_ns = clock_wall_ns() - MARGIN_NS;
-	if (s->mode == SCAN_LIVE && syncfs(root) < 0)
-		return err_sys(e, "cannot sync %s", s->dir);
+	w.seen.settled_ns = continues ? c->settled_ns : clock_wall_ns() - MARGIN_NS;
+	if (file_system_enter(&w, root, s->dir, e) < 0)
+		return e->code;
 	for (size_t i = 0; rc == 0 && i < s->volumes->n; i++)
-		rc = volume_walk(&w, root, s->volumes->v[i].key, e);
+		if (!s->sources || !volume_is_path(s->volumes->v[i].key))
+			rc = volume_walk(&w, root, s->volumes->v[i].key, e);
+	for (size_t i = 0; rc == 0 && s->sources && i < s->sources->real.n; i++)
+		if (str_is_set(s->sources->real.v[i].value))
+			rc = source_walk(&w, &s->sources->real.v[i], e);
 	if (s->mode != SCAN_FROZEN) /* a frozen scan should neither begin nor end with this */
 		changes_sort(&w.seen);
 	scan_state_done(c);
@@ -247,6 +294,14 @@ void scan_state_done(struct scan_state *c)
 {
 	free(c->v);
 	*c = (struct scan_state){0};
+}
+
+struct scan_state scan_state_dup(const struct scan_state *c)
+{
+	struct scan_state ret = *c;
+
+	ret.v = c->n ? xmemdup(c->v, c->n * sizeof *c->v) : NULL;
+	return ret;
 }
 
 /* ---- Storing ---- */

@@ -14,6 +14,8 @@
 #include "base/fs/below.h"
 #include "base/table/table.h"
 
+struct host_sources;
+
 /* What the latest scan saw. When it is zeroed, every file counts as changed. */
 struct scan_state {
 	struct change_digest *v;
@@ -28,6 +30,7 @@ struct scanned_file {
 	const char *name; /* its last component */
 	struct stat st;
 	bool changed, settled;
+	bool spared; /* it is no part of its host path (host_sources.h); only its name is valid */
 	/*
 	 * Its path may have led to another file meanwhile. A rename changes both the entry and its
 	 * directory, which is true of this file or of a directory above it.
@@ -38,6 +41,7 @@ struct scanned_file {
 	 * other changed file. Otherwise -1.
 	 */
 	int fd;
+	int dir;                       /* borrowed: the directory that has `name` */
 	const struct dir_names *names; /* of a directory's entries */
 };
 
@@ -48,9 +52,14 @@ enum scan_mode {
 	SCAN_IDLE,   /* no process has the files open for writing, as in a snapshot */
 };
 
+/* If `visit` returns this, the scan skips a directory's entries, and does not remember the file. */
+#define SCAN_SKIP 1
+
 struct scan {
 	const char *dir;              /* DATA-ROOT/volumes, or a version (copy.h) */
 	const struct strmap *volumes; /* their names are the keys */
+	/* Where the host paths among them are. If it is NULL, they are in `dir` like the others. */
+	const struct host_sources *sources;
 	enum scan_mode mode;
 	struct cancel *cancel; /* may be NULL */
 	/* Called for every file, changed or not, and for a directory before its entries. */
@@ -62,10 +71,12 @@ struct scan {
 
 /*
  * Walks NAME/_data of each volume, and replaces `c` with what it has seen, also after a failure. It
- * follows no link, and fails at a mount point or at the first error of a callback.
+ * follows no link, and fails at a mount point in a volume or at the first error of a callback.
  */
 int changes_scan(struct scan_state *c, const struct scan *s, struct err *e);
 void scan_state_done(struct scan_state *c);
+/* Returns a copy, which the caller frees with scan_state_done(). */
+struct scan_state scan_state_dup(const struct scan_state *c);
 
 /* Stores `c` until the host's next boot. Do so only once the changes have been copied. */
 int changes_save(const struct scan_state *c, const char *path, struct err *e);

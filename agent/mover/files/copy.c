@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "agent/mover/files/path_restore.h"
 #include "agent/volume/volume_local.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -68,8 +69,11 @@ int volumes_check_source(const char *volumes_dir, const struct strmap *volumes, 
 {
 	LIST_EACH (volume, volumes) {
 		struct volume v = {0};
-		int rc = volume_read_plain(volumes_dir, volume->key, &v, e);
+		int rc;
 
+		if (volume_is_path(volume->key))
+			continue;
+		rc = volume_read_plain(volumes_dir, volume->key, &v, e);
 		if (rc == 0 && str_is_set(volume->value) &&
 		    !str_same(strmap_get(&v.labels, LABEL_STACK), volume->value))
 			rc = err_set(e, -EPERM, "volume %s lacks the label " LABEL_STACK "=%s",
@@ -201,6 +205,8 @@ int copy_remove(const char *dir, struct err *e)
 		rc = dir_sync(dir, e);
 	else if (rc == 0 && errno != ENOENT)
 		rc = err_sys(e, "cannot remove %s", current);
+	if (rc == 0)
+		rc = path_stages_remove(dir, e);
 	return rc < 0 ? rc : dir_remove(AT_FDCWD, dir, e);
 }
 

@@ -8,11 +8,11 @@
 
 #include "agent/engine/engine.h"
 #include "agent/engine/engine_volumes.h"
+#include "agent/volume/idle_snapshots.h"
 
 #define COPY_CURRENT "current"     /* the complete version, if there is one */
 #define COPY_NEXT "next"           /* the one that is being written */
 #define COPY_INSTALLED "installed" /* what is left of COPY_CURRENT; see installation.h */
-#define COPY_SNAPSHOT "snapshot"   /* on the slot's own node; see snapshot.h */
 
 /*
  * Syncs COPY_NEXT and exchanges it with COPY_CURRENT, which becomes the base of the next update.
@@ -46,7 +46,7 @@ int volume_set_aside(const char *from_dir, const char *name, const char *volumes
 int volume_read_plain(const char *volumes_dir, const char *name, struct volume *ret, struct err *e);
 /*
  * Checks that each of an order's volumes exists under `volumes_dir`, has its owner, and is a plain
- * directory: not a plugin's, and without a device.
+ * directory: not a plugin's, and without a device. It skips host paths.
  */
 int volumes_check_source(const char *volumes_dir, const struct strmap *volumes, struct err *e);
 

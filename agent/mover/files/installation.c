@@ -11,6 +11,7 @@
 #include "agent/engine/engine_volumes.h"
 #include "agent/mover/files/changes.h"
 #include "agent/mover/files/copy.h"
+#include "agent/mover/files/path_restore.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "base/clock.h"
@@ -26,11 +27,13 @@
 struct install_journal {
 	char *order;
 	struct strmap volumes; /* each with the name that the replaced one gets, or "" */
+	struct path_restores paths;
 };
 #define T struct install_journal
 static const struct field install_journal_fields[] = {
 	FIELD_STR(T, 1, order, NULL, 0),
 	FIELD_STRMAP(T, 2, volumes, NULL, 0),
+	FIELD_OBJ(T, 3, paths, NULL, 0, path_restores),
 };
 #undef T
 static TABLE_DEFINE(install_journal, install_journal_fields);
@@ -81,7 +84,8 @@ int installation_check(const struct engine *engine, const struct volume_order *o
 	LIST_EACH (volume, &o->volumes) {
 		struct volume v = {0};
 		struct err why = ERR_INIT;
-		int rc = target_check(engine, o, volume, &v, &why);
+		int rc =
+			volume_is_path(volume->key) ? 0 : target_check(engine, o, volume, &v, &why);
 
 		table_done(&volume_table, &v);
 		if (rc < 0)
@@ -117,7 +121,7 @@ int installation_size_enforce(const char *current, struct strmap_entry *volume, 
 	const struct strmap one = {.v = volume, .n = 1};
 	CLEANUP(scan_state_done) struct scan_state none = {0};
 	uint32_t project = 0;
-	int rc = volume_size_apply(dir, e);
+	int rc = volume_is_path(volume->key) ? 0 : volume_size_apply(dir, e);
 
 	if (rc > 0)
 		rc = changes_scan(&none,
@@ -163,7 +167,7 @@ static int volumes_switch(const char *dir, const struct install_journal *j, bool
 {
 	auto_free char *current = xasprintf("%s/" COPY_CURRENT, dir);
 	auto_free char *volumes_dir = xasprintf("%s/../..", dir);
-	int rc = 0;
+	int rc = paths_switch(dir, &j->paths, forward, e);
 
 	for (size_t i = 0; rc == 0 && i < j->volumes.n; i++)
 		rc = volume_switch(dir, &j->volumes.v[i], forward, e);
@@ -194,9 +198,10 @@ static int installation_commit(const char *dir, const struct install_journal *j,
 static bool installation_undo(const char *dir, const struct install_journal *j)
 {
 	auto_free char *path = xasprintf("%s/" JOURNAL, dir);
+	struct err ignored = ERR_INIT;
 
-	return volumes_switch(dir, j, false, NULL) == 0 && (unlink(path) == 0 || errno == ENOENT) &&
-	       dir_sync(dir, NULL) == 0;
+	return volumes_switch(dir, j, false, &ignored) == 0 &&
+	       (unlink(path) == 0 || errno == ENOENT) && dir_sync(dir, NULL) == 0;
 }
 
 /* Fills in the journal, after all checks that can be made in advance. */
@@ -219,10 +224,12 @@ static int installation_plan(const struct engine *engine, const struct volume_or
 		auto_free char *live = xasprintf("%s/%s", volumes_dir, name);
 		auto_free char *kept = kept_name(volumes_dir, name, "replaced", now_ns);
 
+		if (volume_is_path(name))
+			continue;
 		strmap_set(&j->volumes, name, file_exists(AT_FDCWD, live) ? kept : "");
 		rc = installation_size_enforce(current, &o->volumes.v[i], e);
 	}
-	return rc;
+	return rc < 0 ? rc : path_restores_plan(dir, o, now_ns, &j->paths, e);
 }
 
 /* The journal is written again after an unfinished attempt, which may have failed to sync it. */
@@ -258,6 +265,9 @@ int installation_run(const struct engine *engine, const struct volume_order *o, 
 	for (size_t i = 0; rc == 0 && i < j.volumes.n; i++)
 		if (str_is_set(j.volumes.v[i].value))
 			strs_add(ret_kept, j.volumes.v[i].value);
+	LIST_EACH (p, &j.paths.list)
+		if (rc == 0 && p->existed)
+			*LIST_ADD(ret_kept) = path_restore_kept(p);
 	return rc;
 }
 

@@ -93,6 +93,10 @@ int kept_copy(const char *volumes_dir, const struct volume_order *o, const char 
 
 	if (rc == 0)
 		rc = sources_copy(&m, o, dir, e);
+	if (rc == -ENOSPC && idle_snapshots_drop(volumes_dir) > 0) {
+		scan_state_done(&m.changes);
+		rc = sources_copy(&m, o, dir, e);
+	}
 	if (rc == -ENOSPC)
 		(void)err_wrap(e, "the target node has no space for a copy of %s; free some",
 			       o->kept);

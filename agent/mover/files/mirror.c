@@ -13,6 +13,7 @@
 
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/extents.h"
+#include "agent/mover/files/host_sources.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_local.h"
 #include "base/clock.h"
@@ -45,6 +46,7 @@ struct mirroring {
 	uint64_t thaw_ms, spare;
 	int root;
 	bool xfs;
+	dev_t device; /* of the version */
 	struct mirror_level *level;
 	const struct scanned_file *file; /* the one that is being copied */
 	struct first_link *links;
@@ -56,7 +58,8 @@ static struct create_target target_of(const struct mirroring *x, const struct sc
 {
 	static const struct create_rules rules = {.private_dir = true, .exact_xattrs = true};
 
-	return (struct create_target){&rules, x->level->to, f->name, f->path};
+	return (struct create_target){&rules, x->level->to, x->level->up ? f->name : "_data",
+				      f->path};
 }
 
 static bool file_is_deferred(const struct mirroring *x, const struct scanned_file *f)
@@ -162,8 +165,8 @@ static bool clone_update(struct mirroring *x, const struct scanned_file *f)
 	struct stat old;
 	int rc;
 
-	if (!x->xfs || x->m->lacks_reflinks || !S_ISREG(f->st.st_mode) || f->st.st_nlink != 1 ||
-	    f->st.st_size < LIMIT_CLONE_FILE_MIN)
+	if (!x->xfs || f->st.st_dev != x->device || x->m->lacks_reflinks ||
+	    !S_ISREG(f->st.st_mode) || f->st.st_nlink != 1 || f->st.st_size < LIMIT_CLONE_FILE_MIN)
 		return false;
 	if (fstatat(t.dir, t.name, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode) &&
 	    old.st_nlink == 1)
@@ -242,17 +245,12 @@ static int entries_prune(int dir, char *const *names, size_t n, struct err *e)
 
 static int directory_enter(struct mirroring *x, const struct scanned_file *f, struct err *e)
 {
-	struct create_target t = target_of(x, f);
+	const struct create_target t = target_of(x, f);
 	struct mirror_level *level;
 	struct stat old;
 	int rc = 0;
 
-	if (!x->level->up) { /* NAME/_data */
-		t.name = f->path;
-		rc = mkdirat(t.dir, t.name, 0700) < 0 && errno != EEXIST
-			     ? err_sys(e, "cannot create %s", f->path)
-			     : 0;
-	} else if (f->changed) {
+	if (f->changed || !x->level->up) {
 		rc = create_entry(&t, &(struct file_meta){.mode = S_IFDIR}, CREATE_REPLACE_TREE,
 				  &old, e);
 		x->level->touched |= !S_ISDIR(old.st_mode);
@@ -291,19 +289,47 @@ static int mirror_leave(void *arg, const struct scanned_file *f, struct err *e)
 	return rc;
 }
 
-static int mirror_visit(void *arg, const struct scanned_file *f, struct err *e)
+/* Leaves an empty file or directory, over which restic's jail mounts the part. */
+static int part_omit(struct mirroring *x, const struct scanned_file *f, struct in_place_part *part,
+		     struct err *e)
 {
-	struct mirroring *x = arg;
+	const struct create_target t = target_of(x, f);
+	const mode_t type = f->st.st_mode & S_IFMT;
+	auto_close int fd = -1;
+	struct stat old;
+	int rc;
+
+	part->omitted = true;
+	x->m->bytes += part->bytes;
+	if (x->thaw_ms && fstatat(t.dir, t.name, &old, AT_SYMLINK_NOFOLLOW) == 0 &&
+	    (old.st_mode & S_IFMT) == type)
+		return SCAN_SKIP;
+	x->level->touched = true;
+	rc = create_clear(&t, CREATE_REPLACE_TREE, &old, e);
+	if (rc == 0)
+		rc = create_entry(&t, &(struct file_meta){.mode = type}, CREATE_REPLACE_TREE, NULL,
+				  e);
+	fd = S_ISREG(type) ? rc : -1;
+	return rc < 0 ? rc : SCAN_SKIP;
+}
+
+static int file_visit(struct mirroring *x, const struct scanned_file *f, struct err *e)
+{
 	const struct create_target t = target_of(x, f);
 	uint64_t work = FILE_WORK + (uint64_t)f->st.st_blocks * 512;
 	int rc = f->changed ? file_check_space(x->root, 0) : 0;
+	struct in_place_part *part = in_place_find(x->m->in_place, f);
 	struct stat old;
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot copy %.300s", f->path);
+	if (part)
+		return part_omit(x, f, part, e);
+	if (f->spared)
+		return create_clear(&t, CREATE_REPLACE_TREE, &old, e);
 	if (S_ISDIR(f->st.st_mode))
 		return directory_enter(x, f, e);
-	if (!x->level->up)
+	if (!x->level->up && *f->name) /* a host path has no name, and may be a file */
 		return err_set(e, -ENOTDIR, "%s is not a directory", f->path);
 	x->level->touched |= f->changed;
 	if (f->changed && clone_update(x, f))
@@ -320,6 +346,22 @@ static int mirror_visit(void *arg, const struct scanned_file *f, struct err *e)
 	x->m->bytes += S_ISREG(f->st.st_mode) ? (uint64_t)f->st.st_size : 0;
 	x->m->work_done += f->changed ? work : 0;
 	return f->changed ? file_mirror(x, f, e) : 0;
+}
+
+/* The top level stands for the directory of the current volume, which has its _data. */
+static int mirror_visit(void *arg, const struct scanned_file *f, struct err *e)
+{
+	struct mirroring *x = arg;
+
+	if (!x->level->up) {
+		auto_free char *name = xstrndup(f->path, path_parent_len(f->path));
+
+		fd_close_at(&x->level->to);
+		x->level->to = open_below(x->root, name, O_RDONLY | O_DIRECTORY);
+		if (x->level->to < 0)
+			return err_code(e, x->level->to, "cannot open the copy of %s", name);
+	}
+	return file_visit(x, f, e);
 }
 
 /* ---- Volumes ---- */
@@ -342,26 +384,41 @@ static int about_mirror(const struct mirroring *x, const char *name, struct err 
 	return rc < 0 ? err_code(e, rc, "cannot copy %s", from) : 0;
 }
 
+/* Creates a host path's directory, which stays empty if there is nothing to save. */
+static int source_mirror(const struct mirroring *x, const char *path, const char *name,
+			 struct err *e)
+{
+	auto_free char *data = xasprintf("%s/_data", name);
+
+	if (mkdirat(x->root, name, 0755) < 0 && errno != EEXIST)
+		return err_sys(e, "cannot copy %.300s", path);
+	return str_is_set(strmap_get(&x->m->sources->real, path)) ? 0
+								  : dir_remove(x->root, data, e);
+}
+
 static int volumes_mirror(struct mirroring *x, struct err *e)
 {
-	const struct strmap *volumes = x->m->volumes;
-	auto_free char **names = xcalloc(volumes->n + 1, sizeof *names);
-	int rc = volumes_check_source(x->m->from, volumes, e);
+	CLEANUP(strs_done) struct strs names = {0};
 
-	for (size_t i = 0; rc == 0 && i < volumes->n; i++) {
-		names[i] = volumes->v[i].key;
-		rc = about_mirror(x, names[i], e);
+	if (volumes_check_source(x->m->from, x->m->volumes, e) < 0)
+		return e->code;
+	LIST_EACH (volume, x->m->volumes) {
+		char *name = *LIST_ADD(&names) = volume_dir_name(volume->key);
+		int rc = volume_is_path(volume->key) ? source_mirror(x, volume->key, name, e)
+						     : about_mirror(x, name, e);
+
+		if (rc < 0)
+			return rc;
 	}
-	if (rc < 0)
-		return rc;
-	qsort(names, volumes->n, sizeof *names, str_order);
-	return entries_prune(x->root, names, volumes->n, e);
+	if (names.n)
+		qsort(names.v, names.n, sizeof *names.v, str_order);
+	return entries_prune(x->root, names.v ? names.v : (char *[]){NULL}, names.n, e);
 }
 
 int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 {
 	auto_close int root = open(m->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct mirror_level top = {.from = -1, .to = root};
+	struct mirror_level top = {.from = -1, .to = -1};
 	struct mirroring x = {.m = m,
 			      .thaw_ms = thaw_ms,
 			      .root = root,
@@ -370,19 +427,25 @@ int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 	const enum scan_mode live = m->skip_sync ? SCAN_AGAIN : SCAN_LIVE;
 	const struct scan scan = {.dir = m->from,
 				  .volumes = m->volumes,
+				  .sources = m->sources,
 				  .mode = thaw_ms ? SCAN_FROZEN : live,
 				  .cancel = m->cancel,
 				  .visit = mirror_visit,
 				  .leave = mirror_leave,
 				  .arg = &x};
 	struct statfs disk;
+	struct stat st;
 	int rc;
 
-	if (root < 0 || fstatfs(root, &disk) < 0)
+	if (root < 0 || fstatfs(root, &disk) < 0 || fstat(root, &st) < 0)
 		return err_sys(e, "cannot open %s", m->to);
+	x.device = st.st_dev;
 	x.xfs = disk.f_type == XFS_SUPER_MAGIC;
 	x.spare = MIN_OF(disk.f_blocks * (uint64_t)disk.f_frsize / LIMIT_BULK_PART,
 			 LIMIT_MIRROR_SPARE);
+	x.spare = MAX_OF(x.spare, m->spare);
+	for (size_t i = 0; m->in_place && i < m->in_place->parts.n; i++)
+		m->in_place->parts.v[i].omitted = false;
 	m->bytes = m->work_done = m->work_deferred = 0;
 	rc = volumes_mirror(&x, e);
 	if (rc < 0) /* it may have removed a volume that the latest scan saw */
@@ -391,6 +454,7 @@ int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 		rc = changes_scan(&m->changes, &scan, e);
 	while (x.level != &top)
 		level_pop(&x);
+	fd_close_at(&top.to);
 	while (x.links)
 		first_link_free(&x, x.links);
 	xattrs_done(&x.xattrs);

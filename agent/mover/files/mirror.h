@@ -8,13 +8,16 @@
  */
 #pragma once
 
-#include "agent/mover/files/changes.h"
+#include "agent/mover/files/in_place.h"
 
 struct mirror {
-	const char *from, *to;        /* DATA-ROOT/volumes, and the version */
-	const struct strmap *volumes; /* as in an order */
+	const char *from, *to;              /* DATA-ROOT/volumes, and the version */
+	const struct strmap *volumes;       /* as in an order */
+	const struct host_sources *sources; /* as in struct scan */
 	struct cancel *cancel;
 	struct scan_state changes; /* what `to` has */
+	struct in_place *in_place; /* the files that it does not copy, or NULL */
+	uint64_t spare;            /* bytes to leave free, if more than LIMIT_MIRROR_SPARE */
 	bool lacks_reflinks;
 	bool for_restic; /* it refuses a link whose target restic 0.14 would change silently */
 	bool skip_sync;  /* a live pass settles no further files; see SCAN_AGAIN */

@@ -390,7 +390,7 @@ static void restic_end_stalled(struct restic *r)
 {
 	if (r->step != STEP_COMMAND || r->command.read_only ||
 	    !str_is_one_of(r->args.v[0],
-			   (const char *[]){"forget", "prune", "check", "key", NULL})) {
+			   (const char *[]){"forget", "prune", "check", "key", "tag", NULL})) {
 		restic_end(r);
 		return;
 	}
@@ -500,12 +500,15 @@ static int restic_tool_start(struct restic *r, struct tool_config *c)
 	if (a->path)
 		mounts[c->n_mounts++] =
 			(struct tool_mount){a->path, "/repository", !r->command.read_only,
-					    str_same(r->args.v[0], "init")};
+					    str_same(r->args.v[0], "init"), 0};
 	if (cached)
-		mounts[c->n_mounts++] = (struct tool_mount){cache, cache_target, true, false};
+		mounts[c->n_mounts++] = (struct tool_mount){cache, cache_target, true, false, 0};
 	if (r->dir && r->step == STEP_COMMAND) {
 		mounts[c->n_mounts++] =
-			(struct tool_mount){r->dir, r->dir_target, r->command.dir_writable, false};
+			(struct tool_mount){r->dir, r->dir_target, r->command.dir_writable, false,
+					    r->command.dir_inode};
+		c->covers = r->command.covers;
+		c->n_covers = r->command.n_covers;
 		c->rights = r->command.dir_writable ? TOOL_RESTORE : TOOL_READ;
 	}
 	c->args = (const char *const *)args.v;

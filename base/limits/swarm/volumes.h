@@ -7,6 +7,7 @@
 #define LIMIT_DEFAULT_SLOTS 1500u
 #define LIMIT_DATA_SLOTS 2000u      /* slots of a swarm with a backup, a standby or an operation */
 #define LIMIT_SLOT_VOLUMES 16u      /* volumes of one such slot */
+#define LIMIT_SLOT_PATHS 64u        /* host directories and files in its backups */
 #define LIMIT_SLOT_VOLUME_NAME 200  /* bytes of their names, which leaves room for a suffix */
 #define LIMIT_SLOT_CLEANUPS 16u     /* unfinished cleanups of one slot on its former nodes */
 #define LIMIT_GROUP_SLOTS 32u       /* slots that share volumes, and are treated as one */

@@ -28,6 +28,7 @@
 #include "base/file.h"
 #include "base/limits/swarm/tools.h"
 #include "base/spawn.h"
+#include "base/str.h"
 #include "runtime/container/jail/jail.h"
 #include "runtime/container/jail/jail_impl.h"
 #include "runtime/container/process/caps.h"
@@ -68,10 +69,36 @@ static int tool_file_write(const char *path, const char *text, uid_t uid, struct
 	return 0;
 }
 
+/* Like jail_source_open(), for a path that a container may have changed. Resets `*inode`. */
+static int tool_source_open(const char *path, uint64_t attrs, bool recursive, ino_t *inode,
+			    struct err *e)
+{
+	auto_close int fd = jail_source_open(path, attrs, recursive, e);
+	ino_t wanted = *inode;
+	struct stat st;
+
+	*inode = 0;
+	if (fd >= 0 && wanted && (fstat(fd, &st) < 0 || st.st_ino != wanted))
+		return err_set(e, -ESTALE, "%s was replaced meanwhile", path);
+	return TAKE_FD(fd);
+}
+
+/* Mounts the source over the path. Only this process's mount namespace sees that. */
+static int tool_cover(const char *source, const char *path, ino_t *inode, struct err *e)
+{
+	auto_close int fd = tool_source_open(source, MOUNT_ATTR_RDONLY, false, inode, e);
+	auto_close int target = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	int rc = target < 0 ? -errno : fd < 0 ? 0 : mount_attach(fd, target);
+
+	return fd < 0 ? fd : rc < 0 ? err_code(e, rc, "cannot mount %s", source) : 0;
+}
+
 static int tool_root(const struct buf *settings, struct err *e)
 {
 	const struct jail_tool *t = (const void *)settings->p;
 	struct jail_mount mounts[JAIL_MOUNTS];
+	const char *covered = "";
+	ino_t inode = 0;
 	size_t n = 0;
 
 	ENTRIES_EACH(at, settings)
@@ -80,13 +107,21 @@ static int tool_root(const struct buf *settings, struct err *e)
 				 (*at <= JAIL_READ ? MOUNT_ATTR_RDONLY : 0);
 		int fd;
 
+		if (*at == JAIL_INODE)
+			inode = strtoull(at + 1, NULL, 10);
+		if (*at == JAIL_COVER &&
+		    tool_cover(at + 1, covered = entry_second(at), &inode, e) < 0)
+			return e->code;
 		if (*at > JAIL_CREATE)
 			continue;
 		if (n == JAIL_MOUNTS)
 			return err_set(e, -E2BIG, "a jail has at most %d mounts", JAIL_MOUNTS);
 		if (*at == JAIL_CREATE && mkdir(at + 1, 0700) < 0 && errno != EEXIST)
 			return err_sys(e, "cannot create %s", at + 1);
-		fd = jail_source_open(at + 1, attrs, *at == JAIL_SYSTEM, e);
+		fd = tool_source_open(at + 1, attrs,
+				      *at == JAIL_SYSTEM ||
+					      (*at == JAIL_READ && str_has_prefix(covered, at + 1)),
+				      &inode, e);
 		if (fd >= 0)
 			mounts[n++] = (struct jail_mount){fd, entry_second(at)};
 		else if (fd != -ENOENT || *at != JAIL_SYSTEM)

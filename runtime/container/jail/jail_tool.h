@@ -32,6 +32,8 @@ enum jail_entry {
 	JAIL_FILE,       /* text and path of a file */
 	JAIL_VARIABLE,   /* NAME=VALUE, and "" */
 	JAIL_FILTERS,    /* the directory of cached seccomp filters, and "" */
+	JAIL_INODE,      /* the inode number that the next source must have, and "" */
+	JAIL_COVER,      /* a source, and a path in a later JAIL_READ's source that it covers */
 };
 
 /* Returns the ID of unprivileged tools. It is not jail_uid(), so a server cannot trace them. */

@@ -15,6 +15,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "agent/volume/idle_snapshots.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
@@ -292,6 +293,9 @@ STUB(create_set_meta, int,
       struct err *e),
      mtime_set(file_of(fd), m->mtime));
 STUB(file_check_space, int, (int fd, uint64_t n), space_check(file_of(fd)));
+/* Deleting a snapshot frees no space on the simulated disk. */
+STUB(copy_lock, int, (const char *dir), descriptor_open(file_at(dir)));
+STUB(idle_snapshots_drop, int64_t, (const char *volumes_dir), 0);
 
 /* The real one makes the call in a child process. */
 WRAP(mount_call);

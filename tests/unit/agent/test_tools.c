@@ -22,8 +22,8 @@ static void on_done(void *arg, int result, const char *text)
 /* Runs the probe with /ro and /rw. Returns its status. */
 static int probe(struct tool_config c, const char *what, const char *arg)
 {
-	const struct tool_mount mounts[] = {{in_dir("ro"), "/ro", false, false},
-					    {in_dir("rw"), "/rw", true, false}};
+	const struct tool_mount mounts[] = {{in_dir("ro"), "/ro", false, false, 0},
+					    {in_dir("rw"), "/rw", true, false, 0}};
 	struct err e = ERR_INIT;
 
 	c.program = TOOL_RSYNC;

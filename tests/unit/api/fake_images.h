@@ -270,3 +270,8 @@ void engine_copies_size(struct engine *e, engine_copies_sized done, void *arg)
 {
 	done(arg, E.status, &(struct copies_size){0}, fake_failure());
 }
+
+void engine_snapshots_prune(struct engine *e, engine_copies_sized done, void *arg)
+{
+	engine_copies_size(e, done, arg);
+}

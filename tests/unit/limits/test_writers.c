@@ -361,6 +361,30 @@ static void a_freeze_fails_no_probe(void **state)
 	assert_int_equal(rig.engine->counters.health_checks_failed, failed);
 }
 
+/* The server takes 0.3 s for each request, so the freeze begins during one. */
+static void a_freeze_fails_no_http_or_readiness_probe(void **state)
+{
+	struct container *c = running(
+		"\"Cmd\":[\"sh\",\"-c\",\"cd /data; mkdir cgi-bin; echo '#!/bin/sh\\nsleep 0.3; "
+		"echo; echo' "
+		">cgi-bin/ok; chmod +x cgi-bin/ok; exec httpd "
+		"-f\"],\"Labels\":{\"shoal.health.http\":"
+		"\"80/cgi-bin/ok\",\"shoal.ready.http\":\"80/cgi-bin/ok\"},\"Healthcheck\":{"
+		"\"Interval\":1000000,\"Timeout\":2000000000,\"Retries\":1}",
+		"rw");
+	uint64_t checks, failed;
+	struct writers_freeze *f;
+
+	LOOP_UNTIL(c->health->status == HEALTH_HEALTHY && c->readiness->status == HEALTH_HEALTHY);
+	failed = rig.engine->counters.health_checks_failed;
+	f = frozen(LONG_MS);
+	loop_run(2500);
+	checks = rig.engine->counters.health_checks;
+	assert_ok(engine_writers_thaw(f, &rig.err), &rig.err);
+	LOOP_UNTIL(rig.engine->counters.health_checks >= checks + 4);
+	assert_int_equal(rig.engine->counters.health_checks_failed, failed);
+}
+
 static void an_old_shim_needs_a_restart(void **state)
 {
 	struct call call = {0};
@@ -486,6 +510,7 @@ int main(void)
 		CASE(a_freeze_waits_for_an_upload_up_to_its_limit),
 		CASE(filling_the_volume_from_an_image_fails_the_freeze),
 		CASE(a_freeze_fails_no_probe),
+		CASE(a_freeze_fails_no_http_or_readiness_probe),
 		CASE(an_old_shim_needs_a_restart),
 		CASE(a_frozen_container_is_killed_while_daemon_and_shim_hang),
 		CASE(a_start_needs_a_valid_lease_and_gets_its_deadline),

@@ -115,7 +115,8 @@ static int slot_ask(const char *token, enum control_op op)
 
 static void a_service_needs_a_volume_that_can_be_copied(void **state)
 {
-	assert_fails(web_deploy(ADMIN, DAILY, BIND_ETC), -EINVAL, "no named local volume");
+	assert_fails(web_deploy(ADMIN, DAILY, BIND_ETC), -EINVAL,
+		     "no local volume or host directory");
 	assert_fails(web_deploy(ADMIN, STANDBY, VOLUME("d{{.Task.ID}}")), -EINVAL,
 		     "cannot have the label shoal.standby");
 	assert_done(web_deploy(ADMIN, STANDBY, VOLUME("d{{.Task.Slot}}")));
@@ -133,6 +134,11 @@ static void what_is_not_copied_gets_a_warning(void **state)
 		       ",{'Target':'/r','Type':'volume','Source':'shop_data','ReadOnly':true}")));
 	assert_string_equal(last_warning, "");
 	assert_done(web_deploy(ADMIN, DAILY,
+			       MOUNTS(DATA ",{'Target':'/b','Type':'bind','Source':'/srv'}")));
+	assert_string_equal(last_warning, "");
+	assert_done(
+		web_deploy(ADMIN, DAILY, MOUNTS("{'Target':'/b','Type':'bind','Source':'/srv'}")));
+	assert_done(web_deploy(ADMIN, "'shoal.standby':'1m'",
 			       MOUNTS(DATA ",{'Target':'/b','Type':'bind','Source':'/srv'}")));
 	assert_non_null(strstr(last_warning, "does not cover the bind mount /srv"));
 	assert_done(web_deploy(

@@ -1,0 +1,124 @@
+"""
+The disk space of backups' snapshots, on a file system without reflinks.
+"""
+
+import contextlib
+import fcntl
+import json
+import os
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+from repositorylib import LONG_S, Repository, ok, snapshots
+from snapshotlib import volumes_on
+from swarmlib import IMAGE
+from waiting import wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1)]
+
+MIB = 1 << 20
+COUNT = 'while :; do i=$((i+1)); for f in a b; do echo $i >/data/t; mv /data/t /data/$f; done; sleep 0.01; done'
+
+
+@pytest.fixture(scope="module")
+def repository(shared_swarm):
+    shared_swarm.update("m1", "/swarm", {"Dispatcher": {"HeartbeatPeriod": 60 * 10**9}})
+    return Repository(shared_swarm.base).create().enable(shared_swarm)
+
+
+@pytest.fixture
+def disk(swarm, repository):
+    """Gives w1 a file system of 200 MB for its volumes. Yields its path as the test sees it."""
+    with volumes_on(swarm, "w1", "ext4", 200):
+        yield Path(f"/proc/{swarm.daemon('w1')}/root{swarm.dir}/w1/data/volumes")
+
+
+def create(swarm, name, mount, script="exec sleep 1000000"):
+    ok(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--name", name, "--stop-grace-period=0s",
+       "--label=shoal.backup=0 0 1 1 *", "--constraint=node.hostname==w1", f"--mount={mount},target=/data", IMAGE,
+       "sh", "-c", script)
+    swarm.wait_running("m1", name, 1, LONG_S)
+
+
+def media_add(directory, megabytes):
+    directory.mkdir(parents=True, exist_ok=True)
+    for i in range(megabytes // 10):
+        (directory / f"film{i}").write_bytes(os.urandom(16) * (10 * MIB // 16))
+
+
+def restored(swarm, repository, service):
+    shutil.rmtree(out := swarm.base / "out", ignore_errors=True)
+    repository.restic("restore", "--no-lock", snapshots(swarm, "m1", service)[-1]["ID"], "--target", out)
+    return next(out.glob("volumes/*/_data"))
+
+
+@contextlib.contextmanager
+def held_up(repository):
+    """Makes restic wait when it opens the repository, through a lease on a file."""
+    handler = signal.signal(signal.SIGIO, signal.SIG_IGN)
+    with open(repository.path / "config", "rb") as config:
+        fcntl.fcntl(config, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        yield
+    signal.signal(signal.SIGIO, handler)
+
+
+def tags(repository):
+    return [tag for snapshot in json.loads(repository.restic("snapshots", "--no-lock", "--json"))
+            for tag in snapshot["tags"]]
+
+
+@pytest.mark.parametrize("kind", ["volume", "directory"])
+def test_data_that_does_not_fit_twice_is_read_in_place(swarm, repository, disk, mended, kind):
+    data = disk / "media/_data" if kind == "volume" else swarm.base / "media"
+    if kind == "directory":
+        data.mkdir()
+    create(swarm, kind, "source=media" if kind == "volume" else f"type=bind,source={data}", COUNT)
+    media_add(data, 60)
+    media_add(data / "series", 70 if kind == "volume" else 140)
+    for _ in range(2):
+        ok(swarm, "m1", "backup", "run", kind)
+    copy = restored(swarm, repository, kind)
+    assert all((copy / film.relative_to(data)).read_bytes() == film.read_bytes() for film in data.rglob("film*"))
+    assert int((copy / "a").read_text()) - int((copy / "b").read_text()) in (0, 1)
+    assert len(snapshots(swarm, "m1", kind)) == 2 and "shoal-unchecked" not in tags(repository)
+
+
+def test_a_file_that_changes_while_it_is_read_in_place_is_copied_by_another_snapshot(swarm, repository, disk, mended):
+    create(swarm, "torn", "source=torn")
+    media_add(data := disk / "torn/_data", 120)
+    (data / "index").write_text("old")
+    with held_up(repository):
+        swarm.ask("m1", "POST", "/services/torn/backup")
+        wait_for("the snapshot is taken", lambda: list(disk.glob(".mover/*/snapshot.scan")), LONG_S)
+        (data / "index").write_text("new")
+        with open(data / "film0", "r+b") as film:
+            film.write(b"new")
+    wait_for("the backup has ended", lambda: not swarm.get("m1", "/slots?service=torn")[0]["Backup"]["Running"], LONG_S)
+    copy = restored(swarm, repository, "torn")
+    assert (copy / "index").read_text() == "new" and (copy / "film0").read_bytes()[:3] == b"new"
+    assert len(snapshots(swarm, "m1", "torn")) == 1 and "shoal-unchecked" not in tags(repository)
+
+
+def test_idle_snapshots_make_way_and_are_pruned(swarm, repository, disk, mended):
+    def idle():
+        return {path.name for path in disk.glob(".mover/backup-*/snapshot/*")}
+
+    for name in ("first", "second"):
+        create(swarm, name, f"source={name}")
+        media_add(disk / name / "_data", 40)
+    ok(swarm, "m1", "backup", "run", "first")
+    ok(swarm, "m1", "backup", "run", "second")
+    assert idle() == {"second"}
+    usage = swarm.get("w1", "/system/df")
+    assert 40 * MIB <= usage["VolumeCopiesReclaimable"] <= usage["VolumeCopiesSize"]
+    assert "Total reclaimed space: 4" in ok(swarm, "w1", "system", "prune", "--force") and not idle()
+
+    ok(swarm, "m1", "backup", "run", "second")
+    media_add(disk / "first/_data/more", 10)
+    ok(swarm, "m1", "service", "update", "--quiet", "--label-add=shoal.standby=1m",
+       "--constraint-rm=node.hostname==w1", "first")
+    wait_for("a standby copy", lambda: swarm.get("m1", "/slots?service=first")[0].get("Standby", {}).get("TakenAt"),
+             LONG_S)
+    assert not idle()
