@@ -47,10 +47,11 @@ def assert_history(swarm, task, codes):
     assert sorted(int(file.name) for file in swarm.dir.glob("w1/data/volumes/*/_data/*")) == codes
 
 
-def assert_removal_leaves_nothing(swarm):
+def assert_removal_leaves_only_the_data(swarm):
     succeed(swarm, "m1", "service", "rm", "db")
     wait_for("no containers", lambda: not swarm.containers("w1", everything=True))
-    wait_for("no volumes", lambda: not swarm.get("w1", "/volumes")["Volumes"])
+    assert succeed(swarm, "w1", "volume", "ls", "--quiet") == "db.data-3a6eb0.1\n"
+    succeed(swarm, "w1", "volume", "rm", "db.data-3a6eb0.1")
 
 
 def test_crashes_reach_the_history_across_a_restart_of_the_daemon(swarm):
@@ -63,7 +64,7 @@ def test_crashes_reach_the_history_across_a_restart_of_the_daemon(swarm):
     assert_history(swarm, task, [7, 9])
     names = sorted(c["Names"][0] for c in swarm.containers("w1", everything=True))
     assert names == [f"/db.1.{task}{suffix}" for suffix in ("", ".1", ".2")]
-    assert_removal_leaves_nothing(swarm)
+    assert_removal_leaves_only_the_data(swarm)
 
 
 def test_beyond_the_limit_the_last_container_is_started_again(swarm):
@@ -73,7 +74,7 @@ def test_beyond_the_limit_the_last_container_is_started_again(swarm):
         crash(swarm, task, code)
     assert_history(swarm, task, codes)
     assert len(swarm.containers("w1", everything=True)) == LIMIT_TASK_KEPT + 1
-    assert_removal_leaves_nothing(swarm)
+    assert_removal_leaves_only_the_data(swarm)
 
 
 def test_a_kept_container_that_someone_starts_is_stopped(swarm):

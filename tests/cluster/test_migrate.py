@@ -225,7 +225,6 @@ def test_anonymous_volumes_with_data_become_those_of_their_slots(swarms):
     assert "sticky" not in output + json.dumps(specs(new, "unnamed"))
     task, = new.tasks("m1", "unnamed_db")
     assert new.exec_in(task, "cat", "/rows/file").stdout == "kept\n"
-    new.ask("m1", "DELETE", "/services/unnamed_db")
 
 
 def volume(source, **options):
@@ -328,6 +327,9 @@ def test_a_service_that_crashes_after_each_start_has_not_moved(swarms):
 def test_a_full_disk_starts_nothing(swarms):
     expected = swarms.database("full", 1)
     node = expected[1][0]
+    for service in swarms.new.get("m1", "/services"):  # the daemon would wait for containers on the hidden volumes
+        swarms.new.ask("m1", "DELETE", f"/services/{service['ID']}")
+    wait_for("no container runs", lambda: not swarms.new.get(node, "/containers/json"))
     with small_disk(swarms.new, node, 1):
         assert f"refused: Shoal's node {node} needs 2." in swarms.migrate("full", status=1)
         assert swarms.old.tasks("m1", "full_db")

@@ -7,7 +7,8 @@ import shutil
 import pytest
 from expirylib import VOLUMES, compose, expire, on, start
 from fuselib import NetworkMount
-from recoverylib import succeed
+from recoverylib import shoal, succeed
+from repositorylib import Repository
 from swarmlib import IMAGE
 from waiting import assert_stays, wait_for
 
@@ -207,3 +208,22 @@ def test_only_mounts_on_a_local_disk_keep_a_task_on_its_node(make_cluster, tmp_p
                      lambda name=name: [t["NodeID"] for t in swarm.tasks("m1", name)] == [swarm.node_id("m1")])
         wait_for("pool waits", lambda: "sticky-node" in [
             t["Status"].get("Reason") for t in swarm.tasks("m1", "pool", running=False)])
+
+
+def test_an_unnamed_volume_is_moved_and_restored_like_a_named_one(make_cluster):
+    swarm = make_cluster(1, 1)
+    Repository(swarm.base).create().enable(swarm)
+    succeed(swarm, "m1", "node", "update", "--availability=pause", "w1")
+    succeed(swarm, "m1", "service", "create", "--quiet", "--no-resolve-image", "--name=db", "--update-monitor=1ms",
+            "--stop-grace-period=0s", "--mount=type=volume,target=/data", f"--label={STACK}=shop", IMAGE)
+    succeed(swarm, "m1", "node", "update", "--availability=active", "w1")
+    succeed(swarm, "m1", "exec", "db.1", "sh", "-c", "echo saved >/data/rows")
+    back_up = swarm, "m1", "backup", "run", "db"
+    wait_for("the managers know of the data", lambda: shoal(*back_up).returncode == 0,
+             show=lambda: shoal(*back_up).stdout)
+    succeed(swarm, "m1", "exec", "db.1", "sh", "-c", "echo later >>/data/rows")
+    succeed(swarm, "m1", "service", "move", "db.1", "w1")
+    task, = swarm.wait_running("m1", "db", 1)
+    assert task["NodeID"] == swarm.node_id("w1") and swarm.exec_in(task, "cat", "/data/rows").stdout == "saved\nlater\n"
+    succeed(swarm, "m1", "backup", "restore", "db")
+    assert swarm.exec_in(swarm.wait_running("m1", "db", 1)[0], "cat", "/data/rows").stdout == "saved\n"
