@@ -145,10 +145,13 @@ static bool is_used_by_another(struct engine *engine, const struct container *c,
 	return false;
 }
 
-/* Returns whether the volume is named after the task's service, as a slot's unnamed volumes are. */
-static bool may_be_unnamed(const struct container *c, const struct container_mount *m)
+/* A claim on any other volume could make a backup or a new container fail. */
+static bool may_be_unchanged(const struct container *c, const struct container_mount *m)
 {
-	return c->task && m->name && strncmp(m->name, c->name, strcspn(c->name, ".") + 1) == 0;
+	auto_free char *dir =
+		c->task && container_mount_is_local_volume(m) ? container_volume_dir(m) : NULL;
+
+	return dir && volume_has_baseline(dir);
 }
 
 static void removal_cleaned(void *arg)
@@ -165,7 +168,7 @@ static void removal_cleaned(void *arg)
 	LIST_EACH (m, &l->c->mounts) {
 		bool disposable = container_mount_is_disposable(l->c, m);
 
-		if (!r->volumes || !(disposable || may_be_unnamed(l->c, m)) ||
+		if (!r->volumes || !(disposable || may_be_unchanged(l->c, m)) ||
 		    is_used_by_another(engine, l->c, m->name, !disposable) ||
 		    !volume_claims_remove(engine->volumes, m->name))
 			continue;

@@ -103,6 +103,13 @@ int volume_baseline_set(const char *dir, struct err *e)
 	return rc == 0 ? baseline_write(dir, &b, e) : 0;
 }
 
+bool volume_has_baseline(const char *dir)
+{
+	auto_free char *path = xasprintf("%s/" BASELINE, dir);
+
+	return access(path, F_OK) == 0;
+}
+
 int volume_baseline_remove(const char *dir, struct err *e)
 {
 	auto_free char *path = xasprintf("%s/" BASELINE, dir);

@@ -8,12 +8,15 @@
  */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"
 
 enum volume_content { VOLUME_MISSING, VOLUME_UNCHANGED, VOLUME_WRITTEN };
 
+/* Returns false if the volume is known to be written. The event loop may call this one. */
+bool volume_has_baseline(const char *dir);
 /* Makes the files of the volume in `dir` durable, and records them as its baseline. */
 int volume_baseline_set(const char *dir, struct err *e);
 /* Removes the baseline, so that the volume counts as written from now on. */
