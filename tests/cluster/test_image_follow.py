@@ -9,13 +9,13 @@ import json
 import shutil
 
 import pytest
-from fakeregistry import MANIFEST, FakeRegistry
+from fakeregistry import INDEX, MANIFEST, FakeRegistry, digest
 from gitlib import GitRepository, HttpsServer
 from hubregistry import REGISTRY, serving
 from registrylib import PASSWORD, USER
 from repositorylib import Repository, fails, ok
 from swarmimages import HUB, LONG_S, NUMBERS, PORT, Hub
-from swarmlib import BIN
+from swarmlib import BIN, IMAGE
 from tokenlib import LISTEN, Client, answer_of, shoal, token
 from trafficlib import host
 from waiting import wait_for
@@ -313,3 +313,27 @@ def test_a_verification_fails_once_the_registry_has_lost_the_pinned_image(swarm,
     assert f"no longer has image {REGISTRY}/x@sha256:{pinned}" in fails(swarm, "m1", "backup", "verify", "lost")
     ok(swarm, "m1", "service", "rm", "lost")
     ok(swarm, "m1", "backup", "disable")
+
+
+def test_a_verification_follows_the_index_and_reports_a_denial(swarm):
+    with contextlib.ExitStack() as ends:
+        fake = FakeRegistry(Hub(swarm, ends), PORT + 2)
+        ok(swarm, "m1", "tag", IMAGE, pushed := f"{HUB}:{PORT + 2}/x:child")
+        ok(swarm, "m1", "push", pushed)
+        media_type, data = fake.documents["child"]
+        platform = {"os": "linux", "architecture": swarm.get("m1", "/version")["Arch"]}
+        child = {"mediaType": media_type, "digest": digest(data), "size": len(data), "platform": platform}
+        index = fake.document({"manifests": [child]}, INDEX, "1")["digest"]
+        (directory := swarm.base / "indexed").mkdir()
+        Repository(directory).create().enable(swarm)
+        ok(swarm, "m1", "service", "create", "--quiet", "--name=indexed", "--stop-signal=KILL",
+           "--mount=source=indexed,target=/data", "--label=shoal.backup=@yearly", f"{HUB}:{PORT + 2}/x:1@{index}",
+           "sleep", "1000000")
+        ok(swarm, "m1", "exec", "indexed.1", "touch", "/data/file")
+        ok(swarm, "m1", "backup", "run", "indexed")
+        del fake.documents[child["digest"]]
+        assert "no longer has image" in fails(swarm, "m1", "backup", "verify", "indexed")
+        fake.rules.append(lambda request, *_: request.answer(401) or True)
+        assert "denies access to image" in fails(swarm, "m1", "backup", "verify", "indexed")
+        ok(swarm, "m1", "service", "rm", "indexed")
+        ok(swarm, "m1", "backup", "disable")
