@@ -19,6 +19,7 @@
 #include "agent/mover/files/installation.h"
 #include "agent/mover/mover_impl.h"
 #include "agent/mover/verify_container.h"
+#include "agent/volume/volume_baseline.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
 #include "base/clock.h"
@@ -46,7 +47,9 @@ struct verify {
 	struct task_node node;
 	struct container_create spec;
 	struct image_hold hold;
-	struct strs empty; /* the volumes that have no file in the snapshot */
+	struct strs empty;    /* the volumes that have no file in the snapshot */
+	struct strmap nested; /* see verify_image_volumes_find() */
+	int64_t created_ns;   /* by the wall clock; when the container had its volumes */
 	struct verification_report report;
 	struct buf output; /* the end of the container's */
 	struct err err;
@@ -106,6 +109,7 @@ static void verify_on_closed(uv_handle_t *timer)
 	table_done(&verification_report_table, &v->report);
 	container_create_done(&v->spec);
 	strs_done(&v->empty);
+	strmap_done(&v->nested);
 	buf_done(&v->output);
 	free(v->dir);
 	free(v->volumes);
@@ -285,12 +289,54 @@ static void verify_on_registry(void *arg, int status, const struct err *e)
 	verify_finish(v);
 }
 
-/* Records the checks that the container has passed, and looks for its image in the registry. */
-static void verify_succeed(struct verify *v, const struct container *c)
+/* Looks for the image in its registry, if it has one, and then begins the cleanup. */
+static void registry_check(struct verify *v)
 {
 	const struct template *t = &v->x->order.verification->template;
 	auto_free char *image = registry_image_name(v);
 
+	if (!image) {
+		verify_finish(v);
+		return;
+	}
+	v->pending = true;
+	v->query = engine_registry_probe(v->x->engine, image, &t->spec.container->registry_auth,
+					 verify_on_registry, v);
+}
+
+/* An application that writes to a volume which the snapshot lacks has not found its data there. */
+static void nested_run(struct job *j)
+{
+	const struct verify *v = container_of(j, struct verify, job);
+
+	LIST_EACH (volume, &v->nested) {
+		auto_free char *dir =
+			xasprintf("%s/volumes/%s", v->x->engine->config.data_root, volume->value);
+		int rc = volume_content_check(dir, v->created_ns, NULL, &j->err);
+
+		if (rc == VOLUME_WRITTEN)
+			rc = err_set(&j->err, -ENODATA,
+				     "the application writes to the image's own volume at %.120s, "
+				     "which the snapshot lacks; copy the task's files out of it, "
+				     "and mount a named volume at that path",
+				     volume->key);
+		j->status = MIN_OF(rc, 0);
+		if (rc < 0)
+			return;
+	}
+}
+
+static void nested_done(struct job *j)
+{
+	struct verify *v = container_of(j, struct verify, job);
+
+	if (verify_advances(v, j->status, "", &j->err))
+		registry_check(v);
+}
+
+/* Records the checks that the container has passed, and begins the remaining ones. */
+static void verify_succeed(struct verify *v, const struct container *c)
+{
 	if (c->health)
 		strs_add(&v->report.checks, VERIFICATION_CHECK_HEALTH);
 	if (c->readiness)
@@ -299,13 +345,10 @@ static void verify_succeed(struct verify *v, const struct container *c)
 		strs_add(&v->report.checks, VERIFICATION_CHECK_COMMAND);
 	if (!v->report.checks.n)
 		strs_add(&v->report.checks, VERIFICATION_CHECK_RUNNING);
-	if (!image) {
-		verify_finish(v);
-		return;
-	}
-	v->pending = true;
-	v->query = engine_registry_probe(v->x->engine, image, &t->spec.container->registry_auth,
-					 verify_on_registry, v);
+	if (v->nested.n)
+		verify_job_start(v, nested_run, nested_done);
+	else
+		registry_check(v);
 }
 
 /* Returns whether this many seconds have passed since the container first passed its probes. */
@@ -455,11 +498,8 @@ static void verify_on_created(void *arg, int status, const struct container *cre
 		v->container = xstrdup(created->id);
 	if (!verify_advances(v, status, "cannot create the container: ", e))
 		return;
-	if (verify_image_volumes_check(verify_container(v), v->volumes, &v->report.omitted, &why) <
-	    0) {
-		verify_fail(v, &why);
-		return;
-	}
+	verify_image_volumes_find(verify_container(v), v->volumes, &v->report.omitted, &v->nested);
+	v->created_ns = clock_wall_ns();
 	v->attach = engine_attach(v->x->engine, verify_container(v), ENGINE_STDOUT | ENGINE_STDERR,
 				  &ops, v, &why);
 	if (!v->attach || verify_files_make(&v->x->order, &v->node, &files, &why) < 0) {

@@ -16,6 +16,7 @@
 #include "base/path/path_pattern.h"
 #include "base/str.h"
 #include "model/service/mount.h"
+#include "model/service/service_data.h"
 #include "model/value/host_path.h"
 #include "model/value/labels.h"
 
@@ -193,28 +194,21 @@ static bool path_is_below(const char *path, const char *dir)
 }
 
 /* The request's mounts come first, and the image's follow. */
-int verify_image_volumes_check(const struct container *c, const char *volumes, struct strs *omitted,
-			       struct err *e)
+void verify_image_volumes_find(const struct container *c, const char *volumes, struct strs *omitted,
+			       struct strmap *nested)
 {
 	for (size_t i = c->host.binds.n + c->host.mounts.n; i < c->mounts.n; i++) {
-		const char *path = c->mounts.v[i].destination;
+		const struct container_mount *own = &c->mounts.v[i];
 
-		if (!str_same(c->mounts.v[i].type, "volume"))
+		if (!str_same(own->type, "volume"))
 			continue;
+		strs_add(omitted, own->destination);
 		LIST_EACH (m, &c->mounts)
 			if (path_is_below(str_or_empty(m->source), volumes) &&
-			    path_is_below(path, m->destination))
-				return err_set(e, -ENODATA,
-					       "the image has its own volume at %.120s, so the "
-					       "volume at %.120s "
-					       "lacks those files; they are in no backup, and each "
-					       "new task "
-					       "loses them: copy them out, and mount a volume at "
-					       "that path",
-					       path, m->destination);
-		strs_add(omitted, path);
+			    path_is_below(own->destination, m->destination) &&
+			    !unnamed_path_is_temporary(own->destination))
+				strmap_set(nested, own->destination, own->name);
 	}
-	return 0;
 }
 
 /* ---- The rest of the container ---- */

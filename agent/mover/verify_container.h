@@ -16,11 +16,12 @@ int verify_container_make(const struct volume_order *o, const struct task_node *
 			  const char *volumes, struct container_create *ret, struct strs *omitted,
 			  struct err *e);
 /*
- * Adds the anonymous volumes that the created container has from its image to `omitted`. Fails if
- * one hides a directory of a restored volume, whose user counts on a backup of those files.
+ * Adds the paths of the anonymous volumes that the created container has from its image to
+ * `omitted`. Adds those that hide a directory of a restored volume to `nested` too, with their
+ * names, because that volume's user counts on a backup of their files.
  */
-int verify_image_volumes_check(const struct container *c, const char *volumes, struct strs *omitted,
-			       struct err *e);
+void verify_image_volumes_find(const struct container *c, const char *volumes, struct strs *omitted,
+			       struct strmap *nested);
 /* Builds that container's secrets and configs, like task_files_make(). */
 int verify_files_make(const struct volume_order *o, const struct task_node *node,
 		      struct engine_files **ret, struct err *e);

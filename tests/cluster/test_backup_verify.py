@@ -200,14 +200,19 @@ def test_the_verified_snapshot_stays_and_is_marked_while_it_exists(swarm, reposi
 
 
 @pytest.mark.slow
-def test_an_images_volume_that_hides_the_data_is_refused(swarm, repository):
+def test_an_unnamed_volume_comes_from_the_snapshot_once_it_has_data(swarm, repository):
     ok(swarm, "m1", "create", "--name=base", IMAGE)
     ok(swarm, "m1", "commit", "--change=VOLUME /data/db", "base", "nested:1")
-    db = Service(swarm, "nested", f"--label={COMMAND}=true", image="nested:1", node="m1")
+    db = Service(swarm, "nested", "--mount=target=/uploads", f"--label={COMMAND}=true", image="nested:1", node="m1")
     db.back_up()
-    assert "own volume at /data/db, so the volume at /data lacks" in db.fails() and not db.remains()
-    db.update("--mount-add=type=tmpfs,target=/data/db")
-    db.passes()
+    db.passes()  # as with the postgres image, if PGDATA is beside its VOLUME
+    db.update(f"--label-add={COMMAND}=touch /data/db/initialised")
+    assert "own volume at /data/db, which the snapshot lacks" in db.fails() and not db.remains()
+    db.exec("echo paid >/data/db/orders; echo scan >/uploads/invoice")
+    db.update(f"--label-add={COMMAND}=grep -x paid /data/db/orders && grep -x scan /uploads/invoice")
+    snapshot = wait_for("a snapshot with all volumes", lambda: next(
+        (s["ID"] for s in swarm.get("m1", "/backup/snapshots?service=nested") if len(s["Volumes"]) == 3), None), LONG_S)
+    assert "ran without" not in db.passes(f"--snapshot={snapshot}")
     ok(swarm, "m1", "service", "rm", "nested")
 
 
