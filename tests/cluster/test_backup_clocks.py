@@ -168,8 +168,9 @@ def test_a_passing_clock_error_removes_nothing_and_backups_resume(make_cluster):
 
     swarm.clock("m1", 400 * DAY_S)
     wait_for("the backup that the jump starts", lambda: db.slot()["Backup"]["Snapshot"] != before, LONG_S)
+    scheduled = db.slot()["Backup"]["Snapshot"]
     ahead = back_up(swarm, db, "ahead")
-    assert ids(swarm, "db") == [before, ahead]
+    assert ids(swarm, "db") == [before, scheduled, ahead]
 
     swarm.clock("m1", 0)
     wait_for("the problem", lambda: "is dated in the future" in status(swarm), LONG_S)

@@ -254,5 +254,5 @@ def test_retention_runs_although_each_backup_outlasts_its_interval(make_cluster)
     stack.admin("deploy", labels={"shoal.backup": "* * * * *", "shoal.backup.keep": "1",
                                   "shoal.backup.command": "sleep $((61 - $(date +%s) % 60))".replace("$", "$$")})
     wait_for("a scheduled snapshot", lambda: stack.backup()["Snapshot"] not in saved, 2 * LONG_S, show=stack.backup)
-    wait_for("the retention", lambda: not stack.snapshots() & saved, 45)
+    wait_for("the retention", lambda: len(stack.snapshots() & saved) == 1, 45)  # the last manual one stays
     wait_for("the next backup", lambda: stack.backup().get("Running"), 30)
