@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
+#include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/service/mount.h"
@@ -50,7 +51,7 @@ bool slot_lease_expires(const struct scenario *x, const struct task *t)
 	return d && d->standby->lease.id && str_same(d->standby->node, x->node->o.id);
 }
 
-/* Returns when the latest backup of the volume was taken by any slot of the group, or 0. */
+/* Returns when the latest backup of the volume or host path was taken in the group, or 0. */
 static int64_t backup_time(const struct store *s, const struct service *svc, uint64_t slot,
 			   const char *volume)
 {
@@ -95,7 +96,8 @@ static void mount_examine(const struct scenario *x, const struct service *svc, u
 	const struct store *s = x->p->store;
 	const struct slot_data *d = standby_find(s, svc, slot);
 	auto_free char *volume = slot_volume_name(svc, slot, m);
-	int64_t backup = volume ? backup_time(s, svc, slot, volume) : 0;
+	auto_free char *path = slot_path_of(svc, slot, m);
+	int64_t backup = path || volume ? backup_time(s, svc, slot, path ? path : volume) : 0;
 
 	if (volume && d && d->standby->taken && strmap_get(&d->volumes, volume) &&
 	    !str_same(d->standby->node, x->node->o.id) && node_id_is_ready(s, d->standby->node)) {
@@ -104,6 +106,11 @@ static void mount_examine(const struct scenario *x, const struct service *svc, u
 			    xasprintf("The writes to volume %s since its copy to %s are lost",
 				      volume, node_id_name(s, d->standby->node)),
 			    "To lose fewer, set a shorter interval with the label " STANDBY_LABEL);
+	} else if (backup && path) {
+		copy_record(row, backup);
+		finding_add(&row->findings, "writes-since-backup",
+			    xasprintf("The writes to %s since its last backup are lost", path),
+			    "To lose fewer, set a denser schedule with the label " BACKUP_LABEL);
 	} else if (backup) {
 		copy_record(row, backup);
 		finding_add(
@@ -115,8 +122,8 @@ static void mount_examine(const struct scenario *x, const struct service *svc, u
 		row->lost_writes = IMPACT_WRITES_ALL;
 		finding_add(&row->findings, "no-copy",
 			    xasprintf("Only %s has the data in %s", x->name,
-				      str_is_set(m->source) ? m->source : m->target),
-			    copy_cure(s, svc, d != NULL));
+				      strstr(m->source, "{{") ? m->target : m->source),
+			    copy_cure(s, svc, d && !path));
 	}
 }
 

@@ -13,12 +13,7 @@
 #include "model/swarm/grant.h"
 #include "model/value/features.h"
 
-/*
- * Returns the host path that the slot stores data in through the mount, or NULL. A path that
- * differs between nodes or tasks keeps its template, so that the backup fails instead of omitting
- * it. The caller frees the path.
- */
-static char *slot_path_of(const struct service *svc, uint64_t slot, const struct mount *m)
+char *slot_path_of(const struct service *svc, uint64_t slot, const struct mount *m)
 {
 	const struct placeholders values = {
 		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};

@@ -11,6 +11,12 @@
 #include "model/swarm/slot_data.h"
 #include "model/value/host_path.h"
 
+/*
+ * Returns the host path that the slot stores data in through the mount, or NULL. A path that
+ * differs between nodes or tasks keeps its template, so that the backup fails instead of omitting
+ * it. The caller frees the path.
+ */
+char *slot_path_of(const struct service *svc, uint64_t slot, const struct mount *m);
 /* Adds the host paths that the slot writes to, as in struct slot_data. */
 void slot_paths_read(const struct service *svc, uint64_t slot, struct strmap *ret);
 /* Fills the empty `ret` with the slot's volumes and host paths. -EINVAL: they cannot be saved. */

@@ -277,6 +277,10 @@ static void no_cure_adds_replicas_to_a_store(void **state)
 	mount_add(&s->spec, "bind", "/srv/postgres");
 	app_start(s);
 	assert_says(cure_of("postgres", "volume-pinned"), "Keep its data in volumes");
+	assert_says(cure_of("postgres", "no-copy"), "shoal backup enable");
+	repository_add(c);
+	work();
+	assert_says(cure_of("postgres", "writes-since-backup"), "denser schedule");
 	s = app_describe("loose", 1);
 	mount_add(&s->spec, "bind", "/srv/loose");
 	strmap_set(&s->spec.labels, STICKY_LABEL, "false");
