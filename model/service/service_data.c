@@ -148,12 +148,14 @@ enum sticky_mode service_sticky_mode(const struct service *svc)
 
 bool unnamed_path_is_temporary(const char *path)
 {
-	static const char *const names[] = {"tmp", "temp", "cache", ".cache", "caches", "scratch",
-					    "log", "logs", "run",   "lock",   NULL};
+	static const char *const names[] = {"tmp", "temp", "cache", ".cache", "caches", "scratch", NULL};
+	/* Below /var/lib, such a directory may be a database's log of transactions. */
+	static const char *const state[] = {"log", "logs", "run", "lock", NULL};
 	auto_free char *copy = xstrdup(path);
 
 	for (char *rest = copy, *name; (name = strsep(&rest, "/"));)
-		if (str_is_one_of(name, names))
+		if (str_is_one_of(name, names) ||
+		    (str_is_one_of(name, state) && !str_has_prefix(path, "/var/lib/")))
 			return true;
 	return false;
 }

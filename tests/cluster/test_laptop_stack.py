@@ -14,7 +14,7 @@ from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.elections, pytest.mark.timers("image-backup=1s")]
 NAME = "shop.example.com"
-LONG_S = 240
+LONG_S = 120
 COMPOSE = f"""
 services:
   db:
@@ -93,7 +93,7 @@ class Shop:
             return "".join(shoal(self.swarm, self.via, *command.split()).stdout
                            for command in ("stack ps --no-trunc shop", "service data", "status"))
 
-        wait_for(what, condition, LONG_S, show=state)
+        return wait_for(what, condition, LONG_S, show=state)
 
     def page(self, query=""):
         try:
@@ -129,14 +129,16 @@ class Shop:
 
     def wait_protected(self):
         """Waits until all standby copies have the last order, and no server's loss would end the site."""
-        def standbys():
-            slots = self.swarm.get(self.via, "/slots")
-            return [slot["Standby"] for slot in slots if slot.get("Standby", {}).get("Lease", {}).get("State") == "held"]
+        def copies():
+            standbys = [slot.get("Standby", {}) for slot in self.swarm.get(self.via, "/slots")]
+            return all(s.get("Lease", {}).get("State") == "held" for s in standbys) and {s["TakenAt"] for s in standbys}
 
-        self.wait("the database and the uploads have standbys", lambda: len(standbys()) == 2)
+        def newer_copies(before):
+            return (now := copies()) and not now & before and now
+
+        taken = self.wait("every slot has a standby", copies)
         for _ in range(2):  # The first copy may have begun before the order.
-            before = {standby["TakenAt"] for standby in standbys()}
-            self.wait("newer copies", lambda: len({standby["TakenAt"] for standby in standbys()} - before) == 2)
+            taken = self.wait("newer copies", lambda: newer_copies(taken))
         self.wait("no loss would end the site", lambda: not self.swarm.get(self.via, "/impact")["SiteDown"])
 
 

@@ -510,6 +510,15 @@ static void a_one_off_job_runs_on_the_unnamed_volumes_of_its_service(void **stat
 	}
 }
 
+static void a_log_is_temporary_unless_it_may_be_that_of_a_database(void **state)
+{
+	assert_true(unnamed_path_is_temporary("/var/cache/nginx"));
+	assert_true(unnamed_path_is_temporary("/app/logs"));
+	assert_true(unnamed_path_is_temporary("/var/lib/nginx/tmp"));
+	assert_false(unnamed_path_is_temporary("/var/lib/zookeeper/log"));
+	assert_false(unnamed_path_is_temporary("/catalog"));
+}
+
 static void the_names_of_unnamed_volumes_never_change(void **state)
 {
 	auto_free char *name = unnamed_volume_name("shop_db", 1, "/var/lib/mysql/");
@@ -601,6 +610,7 @@ int main(void)
 		SWARM_TEST(unnamed_volumes_without_data_outlast_an_update_but_not_their_node),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
+		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
 		SWARM_TEST(a_service_waits_for_a_writer_that_its_deployment_has_not_sent),
 		SWARM_TEST(a_writer_starts_on_volumes_that_its_deployments_readers_have_created),
