@@ -332,13 +332,13 @@ def test_a_build_does_not_depend_on_its_tag(swarm, stack):
 
 
 def test_the_warnings_of_a_commit_are_shown_and_bounded(swarm, stack):
-    web = service(volumes=["/data"], container_name="own")
+    web = service(container_name="own", labels={"shoal.redy.http": "80"})
     shown = succeeds(stack.push({"compose.yaml": compose({"web": web})})).stderr
-    assert "container_name" in shown and "/data" in shown and "\ncompose.yaml:" in shown
+    assert "container_name" in shown and "shoal.redy.http" in shown and "\ncompose.yaml:" in shown
     assert succeeds(shoal(swarm, "stack", "following", stack.name)).stderr == shown
     others = {f"s{n}": service(container_name=f"own{n}", deploy={"replicas": 0}) for n in range(40)}
     shown = succeeds(stack.push({"compose.yaml": compose({"web": web, **others})})).stderr
-    assert "/data" in shown and " more; " in shown and len(shown) < LIMIT_COMMIT_WARNINGS + 100
+    assert "shoal.redy.http" in shown and " more; " in shown and len(shown) < LIMIT_COMMIT_WARNINGS + 100
     files = {"compose.yaml": compose({"web": service()})}
     _, pruned = succeeds(stack.push(files, "--prune")).stderr.splitlines()
     assert pruned.startswith("--prune removes") and pruned.endswith(" and others")
