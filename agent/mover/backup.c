@@ -338,12 +338,15 @@ static void backup_on_line(void *arg, const char *line)
 	json_auto_t *message = json_loads(line, 0, NULL);
 	const char *id = json_string_value(json_object_get(message, "snapshot_id"));
 	json_int_t bytes = json_integer_value(json_object_get(message, "bytes_done"));
+	struct err e = ERR_INIT;
 
 	if (id && strlen(id) >= SHORT_ID_LEN && !id[strspn(id, "0123456789abcdef")])
 		str_set(&b->saved, id);
 	progress->bytes = id ? progress->total : MIN_OF((uint64_t)bytes, progress->total);
 	activity_set(b->w.x, ORDER_RUNNING, NULL);
 	activity_report(b->w.x);
+	if (!b->saved)
+		(void)repository_work_fails(&b->w, backup_space_check(&b->files, &e), &e);
 }
 
 /* restic would skip the file and save a snapshot without it, so it is stopped at once. */
@@ -482,6 +485,8 @@ static void backup_on_described(struct job *j)
 {
 	struct backup *b = container_of(j, struct backup, w.job);
 
+	if (j->status == 0)
+		j->status = backup_space_check(&b->files, &j->err);
 	if (repository_work_fails(&b->w, j->status, &j->err))
 		backup_end(b);
 	else

@@ -11,6 +11,7 @@
 #include "agent/engine/engine_writers.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/mirror.h"
+#include "agent/volume/mount_call.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/snapshot.h"
@@ -264,6 +265,20 @@ void backup_files_release(struct backup_files *files, const char *dir)
 	in_place_reset(&files->in_place);
 }
 
+int backup_space_check(const struct backup_files *files, struct err *e)
+{
+	struct statvfs disk;
+
+	if (!files->shares_disk || fstatvfs(files->lock, &disk) < 0 ||
+	    file_check_space(files->lock, mirror_spare((uint64_t)disk.f_blocks * disk.f_frsize)) !=
+		    -ENOSPC)
+		return 0;
+	return err_set(
+		e, -ENOSPC,
+		"the repository would fill the disk of the volumes; free some space, or keep "
+		"the repository on another disk");
+}
+
 int backup_files_check(const struct activity *x, struct backup_files *files, struct cancel *cancel,
 		       struct err *e)
 {
@@ -282,11 +297,15 @@ int backup_files_check(const struct activity *x, struct backup_files *files, str
 static int backup_files_open(struct snapshot *s, struct err *e)
 {
 	struct backup_files *files = s->files;
+	struct stat own, other;
 
 	if (dir_make(s->dir, 0700, e) < 0)
 		return e->code;
 	if (files->lock < 0 && (files->lock = copy_lock(s->dir)) < 0)
 		return err_code(e, files->lock, "cannot lock %s", s->dir);
+	files->shares_disk = s->repository && mount_probe(s->repository, &(struct err){0}) == 0 &&
+			     stat(s->repository, &other) == 0 && fstat(files->lock, &own) == 0 &&
+			     own.st_dev == other.st_dev;
 	host_sources_done(&files->sources);
 	return host_sources_find(s->x->engine, &s->x->order, s->repository, false, &files->sources,
 				 e);

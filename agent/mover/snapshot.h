@@ -21,7 +21,8 @@ struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg
 
 /* What a backup keeps of its snapshots until its end. */
 struct backup_files {
-	int lock; /* on the copy (idle_snapshots.h), or -1 */
+	int lock;         /* on the copy (idle_snapshots.h), or -1 */
+	bool shares_disk; /* the repository is a directory on the file system of the copy */
 	struct host_sources sources;
 	struct in_place in_place;
 };
@@ -34,6 +35,8 @@ struct snapshot *snapshot_take_for_backup(struct activity *x, struct backup_file
 /* Calls in_place_check() for the latest snapshot. It blocks. */
 int backup_files_check(const struct activity *x, struct backup_files *files, struct cancel *cancel,
 		       struct err *e);
+/* Returns -ENOSPC if the repository is about to fill the disk of the volumes. It does not block. */
+int backup_space_check(const struct backup_files *files, struct err *e);
 /* Frees `files`, and deletes the snapshot in the copy `dir` if space is short. It blocks. */
 void backup_files_release(struct backup_files *files, const char *dir);
 

@@ -10,15 +10,18 @@ import shutil
 import signal
 from pathlib import Path
 
+import outside
 import pytest
-from repositorylib import LONG_S, Repository, ok, snapshots
+from repositorylib import LONG_S, Repository, fails, ok, snapshots
 from snapshotlib import volumes_on
-from swarmlib import IMAGE
+from storagelib import RestRepository
+from swarmlib import BIN, IMAGE
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1)]
 
 MIB = 1 << 20
+PARTS = 2000  # LIMIT_IN_PLACE_PARTS
 COUNT = 'while :; do i=$((i+1)); for f in a b; do echo $i >/data/t; mv /data/t /data/$f; done; sleep 0.01; done'
 
 
@@ -35,10 +38,10 @@ def disk(swarm, repository):
         yield Path(f"/proc/{swarm.daemon('w1')}/root{swarm.dir}/w1/data/volumes")
 
 
-def create(swarm, name, mount, script="exec sleep 1000000"):
+def create(swarm, name, mount, script="exec sleep 1000000", node="w1"):
     ok(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--name", name, "--stop-grace-period=0s",
-       "--label=shoal.backup=0 0 1 1 *", "--constraint=node.hostname==w1", f"--mount={mount},target=/data", IMAGE,
-       "sh", "-c", script)
+       "--label=shoal.backup=0 0 1 1 *", f"--constraint=node.hostname=={node}", f"--mount={mount},target=/data",
+       IMAGE, "sh", "-c", script)
     swarm.wait_running("m1", name, 1, LONG_S)
 
 
@@ -122,3 +125,61 @@ def test_idle_snapshots_make_way_and_are_pruned(swarm, repository, disk, mended)
     wait_for("a standby copy", lambda: swarm.get("m1", "/slots?service=first")[0].get("Standby", {}).get("TakenAt"),
              LONG_S)
     assert not idle()
+
+
+def test_files_beyond_the_limit_of_parts_are_copied(swarm, repository, disk, mended):
+    (data := swarm.base / "many").mkdir()
+    for i in range(PARTS + 10):
+        with open(data / f"file{i}", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, MIB // 4)
+    create(swarm, "many", f"type=bind,source={data}", COUNT)
+    ok(swarm, "m1", "backup", "run", "many")
+    sizes = [path.stat().st_size for path in disk.glob(".mover/*/snapshot/*/_data/file*")]
+    assert (sizes.count(0), sizes.count(MIB // 4)) == (PARTS, 10)
+    assert swarm.get("m1", "/slots?service=many")[0]["Backup"]["Bytes"] >= (PARTS + 10) * MIB // 4
+
+
+def test_a_standby_with_an_empty_host_directory_cannot_take_over(swarm, repository, mended):
+    (data := swarm.base / "empty").mkdir()
+    create(swarm, "split", f"type=bind,source={data}")
+    ok(swarm, "m1", "service", "update", "--quiet", "--label-add=shoal.standby=1m",
+       "--mount-add=source=split,target=/v", "--constraint-rm=node.hostname==w1", "split")
+
+    def obstacle():
+        return swarm.get("m1", "/slots?service=split")[0].get("Standby", {}).get("Obstacle", "")
+
+    wait_for("an obstacle", lambda: f"{data} is empty" in obstacle(), LONG_S)
+    (data / "file").touch()
+    wait_for("no obstacle", lambda: not obstacle(), LONG_S)
+
+
+def test_a_repository_does_not_fill_the_disk_of_the_volumes(make_cluster):
+    swarm = make_cluster(1, 0)
+    with volumes_on(swarm, "m1", "ext4", 200):
+        volumes = swarm.dir / "m1/data/volumes"
+        disk = Path(f"/proc/{swarm.daemon('m1')}/root{volumes}")
+        repository = Repository(swarm.base).create()
+        shutil.copytree(repository.path, disk / ".repository")
+        ok(swarm, "m1", "backup", "enable", "--repository", volumes / ".repository", *repository.flags[2:])
+        (data := swarm.base / "data").mkdir()
+        create(swarm, "crowded", f"type=bind,source={data}", node="m1")
+        with open(disk / ".ballast", "wb") as file:
+            usage = shutil.disk_usage(disk)
+            os.posix_fallocate(file.fileno(), 0, usage.free - usage.total * 3 // 40)
+        media_add(data, 20)
+        assert "the repository would fill the disk" in fails(swarm, "m1", "backup", "run", "crowded")
+
+
+@pytest.mark.parametrize("origin", outside.RESTICS)
+def test_an_append_only_server_takes_a_backup_that_was_read_in_place(make_cluster, tmp_path, origin):
+    def refuse(address, method, path):
+        return 403 if method == "DELETE" and not path.startswith("/locks/") else None
+
+    swarm = make_cluster(1, 0, shoald=outside.shoald_with_restic(origin, BIN, tmp_path / "restic"))
+    with RestRepository(swarm, tmp_path) as repository, volumes_on(swarm, "m1", "ext4", 50):
+        repository.create().intercept = refuse
+        ok(swarm, "m1", "backup", "enable", *repository.flags, "--append-only")
+        media_add(data := swarm.base / "data", 50)
+        create(swarm, "kept", f"type=bind,source={data}", node="m1")
+        ok(swarm, "m1", "backup", "run", "kept")
+        assert len(snapshots(swarm, "m1", "kept")) == 1 and "shoal-unchecked" in tags(repository)

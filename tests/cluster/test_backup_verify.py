@@ -122,7 +122,8 @@ def test_the_container_has_the_settings_of_a_task_and_no_way_out(swarm, reposito
         [ "$SLOT $(cat /run/secrets/key /settings | tr a-z A-Z) $(ulimit -n)" = "1 HUSHHUSH 777" ]
         [ $(awk '{print $2}' /proc/self/uid_map) != 0 ]; [ $(stat -c %u /data/value) = 0 ]; touch /data/new
         [ "$(cat /plain/file /single)" = "$(echo host; echo host)" ]; ! (echo x >/single) || exit 1
-        [ -e /writable/file ]; [ -z "$(find /sockets /many /deep /other -mindepth 1)" ]; [ ! -e /socket ]; touch /writable/new"""
+        [ -e /writable/file ]
+        [ -z "$(find /sockets /many /deep /other -mindepth 1)" ]; [ ! -e /socket ]; touch /writable/new"""
     binds = {"writable": "writable", "single": "writable/file", "plain": "plain,readonly", "many": "many,readonly",
              "deep": "deep,readonly", "sockets": "sockets,readonly", "socket": "sockets/listener,readonly"}
     db = Service(swarm, "closed", "--secret=key", "--config=settings", "--env=SLOT={{.Task.Slot}}",

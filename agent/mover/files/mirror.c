@@ -415,6 +415,11 @@ static int volumes_mirror(struct mirroring *x, struct err *e)
 	return entries_prune(x->root, names.v ? names.v : (char *[]){NULL}, names.n, e);
 }
 
+uint64_t mirror_spare(uint64_t disk_bytes)
+{
+	return MIN_OF(disk_bytes / LIMIT_BULK_PART, LIMIT_MIRROR_SPARE);
+}
+
 int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 {
 	auto_close int root = open(m->to, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -441,9 +446,7 @@ int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 		return err_sys(e, "cannot open %s", m->to);
 	x.device = st.st_dev;
 	x.xfs = disk.f_type == XFS_SUPER_MAGIC;
-	x.spare = MIN_OF(disk.f_blocks * (uint64_t)disk.f_frsize / LIMIT_BULK_PART,
-			 LIMIT_MIRROR_SPARE);
-	x.spare = MAX_OF(x.spare, m->spare);
+	x.spare = MAX_OF(mirror_spare(disk.f_blocks * (uint64_t)disk.f_frsize), m->spare);
 	for (size_t i = 0; m->in_place && i < m->in_place->parts.n; i++)
 		m->in_place->parts.v[i].omitted = false;
 	m->bytes = m->work_done = m->work_deferred = 0;

@@ -32,3 +32,6 @@ struct mirror {
  * -ENOSPC well before the disk is full.
  */
 int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e);
+/* Returns the bytes that copying leaves free on such a disk, besides those of file_check_space().
+ */
+uint64_t mirror_spare(uint64_t disk_bytes);

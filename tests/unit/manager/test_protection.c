@@ -113,6 +113,26 @@ static int slot_ask(const char *token, enum control_op op)
 
 /* ---- Validation ---- */
 
+/* Returns the mounts of so many host directories. The caller frees them. */
+static char *binds_make(unsigned n)
+{
+	auto_buf ret = BUF_INIT(SIZE_MAX);
+
+	for (unsigned i = 0; i < n; i++)
+		(void)buf_addf(&ret, "%s{'Target':'/%u','Type':'bind','Source':'/srv/%u'}",
+			       i ? "," : "", i, i);
+	return xasprintf(MOUNTS("%s"), buf_text(&ret));
+}
+
+static void a_backup_has_a_limited_number_of_host_paths(void **state)
+{
+	auto_free char *most = binds_make(LIMIT_SLOT_PATHS),
+		       *more = binds_make(LIMIT_SLOT_PATHS + 1);
+
+	assert_done(web_deploy(ADMIN, DAILY, most));
+	assert_fails(web_deploy(ADMIN, DAILY, more), -EINVAL, "more than 64 host paths");
+}
+
 static void a_service_needs_a_volume_that_can_be_copied(void **state)
 {
 	assert_fails(web_deploy(ADMIN, DAILY, BIND_ETC), -EINVAL,
@@ -479,6 +499,8 @@ static void removing_a_node_warns_about_its_copies(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_backup_has_a_limited_number_of_host_paths, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(a_service_needs_a_volume_that_can_be_copied, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(what_is_not_copied_gets_a_warning, setup, teardown),
