@@ -32,7 +32,7 @@ class Web:
                 "ContainerSpec": {
                     "Image": "sample:1", "Command": SHOW, "StopGracePeriod": 1000000000,
                     "Env": ["SLOT={{.Task.Slot}}"],
-                    "Mounts": [{"Type": "bind", "Source": str(flags), "Target": "/flags"}]},
+                    "Mounts": [{"Type": "bind", "Source": str(flags), "Target": "/flags", "ReadOnly": True}]},
                 # What is killed with a leader's daemon would not be known for a while.
                 "Placement": {"Constraints": ["node.role==worker"]},
                 "RestartPolicy": {"Condition": "any", "Delay": 0}},

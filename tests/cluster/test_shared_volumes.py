@@ -144,7 +144,8 @@ def test_a_service_on_another_copy_is_a_problem_and_does_not_block_a_failover(sw
     home = stack.node("db")
     away = other(home)
     (stack.path(home) / "orders").write_text("42")
-    stack.deploy(db=service("db", STANDBY), report=service("report", {}, constraints=[f"node.hostname=={away}"]))
+    stack.deploy(db=service("db", STANDBY),
+                 report=service("report", {"shoal.placement.sticky": "prefer"}, constraints=[f"node.hostname=={away}"]))
     assert "separate copies" in wait_for("the problem", lambda: stack.problems("volume-split"), LONG_S)[0]
     stack.wait_copied(away, "data", "orders")
     wait_for("the managers know the copy", lambda: stack.standby("db").get("TakenAt"))
