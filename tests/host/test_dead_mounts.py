@@ -130,6 +130,7 @@ def test_a_new_mount_at_the_same_place_works_at_once(api, nfs):
 def test_tasks_wait_with_the_reason_and_can_be_removed(swarm, api, nfs, tmp_path):
     def service(name, replicas):
         swarm.docker("service", "create", "-d", "--no-resolve-image", f"--name={name}", f"--replicas={replicas}",
+                     "--label=shoal.placement.sticky=false",  # or the others would wait for the first replica
                      "--stop-grace-period=0s", "--mount", f"type=bind,src={nfs.path}/a,dst=/d", IMAGE, "sleep", "1000")
         wait_for("the reason", lambda: [reason(nfs) in t["Status"].get("Err", "") for t in tasks(swarm, name)] == [
             True] * replicas, show=lambda: tasks(swarm, name))
