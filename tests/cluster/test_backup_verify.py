@@ -121,8 +121,8 @@ def test_the_container_has_the_settings_of_a_task_and_no_way_out(swarm, reposito
         [ "$(ls /sys/class/net)" = lo ]; ping -c 1 closed; ping -c 1 $(hostname)
         [ "$SLOT $(cat /run/secrets/key /settings | tr a-z A-Z) $(ulimit -n)" = "1 HUSHHUSH 777" ]
         [ $(awk '{print $2}' /proc/self/uid_map) != 0 ]; [ $(stat -c %u /data/value) = 0 ]; touch /data/new
-        [ "$(cat /plain/file /single)" = "$(echo host; echo host)" ]; ! (echo x >/single) || exit 1
-        [ -e /writable/file ]
+        [ "$(cat /plain/file /single)" = "$(echo host; echo host)" ]; ! (echo x >/plain/file) || exit 1
+        [ -e /writable/file ]; touch /single
         [ -z "$(find /sockets /many /deep /other -mindepth 1)" ]; [ ! -e /socket ]; touch /writable/new"""
     binds = {"writable": "writable", "single": "writable/file", "plain": "plain,readonly", "many": "many,readonly",
              "deep": "deep,readonly", "sockets": "sockets,readonly", "socket": "sockets/listener,readonly"}
@@ -135,7 +135,9 @@ def test_the_container_has_the_settings_of_a_task_and_no_way_out(swarm, reposito
     (volume_path(swarm, "w1", "other") / "file").touch()
     db.back_up()
     ok(swarm, "m1", "service", "scale", "closed=0")  # the node then has neither the secret nor the config
+    touched = (host / "writable/file").stat().st_mtime_ns
     output = db.passes()
+    assert (host / "writable/file").stat().st_mtime_ns == touched
     assert {line.split()[3] for line in output.splitlines() if "ran without" in line} == {
         f"/{name}," for name in ("sockets", "socket", "many", "deep", "other")}
     assert "the readiness probe has passed" in output and os.listdir(host / "writable") == ["file"]
