@@ -58,24 +58,57 @@ bool host_sources_spare(const struct host_sources *s, const char *name, const st
 	return name_is_of_restore(name);
 }
 
-static void spared_add(struct host_sources *s, const char *path)
+/* A spared directory. An operator may keep other directories in it, on the same disk. */
+struct owned_dir {
+	const char *real;         /* NULL if it does not exist */
+	const char *const *names; /* its entries that are Shoal's or restic's, or NULL for all */
+};
+#define OWNED_DIRS 3
+
+static const char *const data_root_names[] = {
+	"audit",  "build-cache", "containers", "git",     "ingest",    "init-layer",
+	"layers", "log-archive", "overlays",   "plugins", "proxy-log", "restic",
+	"swarm",  "trash",       "volumes",    NULL};
+static const char *const repository_names[] = {"data", "index", "keys", "locks", "snapshots", NULL};
+
+/* Returns the directory's real path, which `s` owns, or NULL. `path` may be NULL. */
+static const char *spared_add(struct host_sources *s, const char *path)
 {
-	auto_free char *real = host_path_resolve(path, NULL);
+	auto_free char *real = path ? host_path_resolve(path, NULL) : NULL;
 	struct stat st;
 
 	if (!real || stat(real, &st) < 0)
-		return;
+		return NULL;
 	strs_add(&s->spared, real);
 	*LIST_ADD(&s->spared_dirs) = st;
+	return s->spared.v[s->spared.n - 1];
 }
 
-/* A service may mount a volume's files by their path, so those are not spared. */
-static bool path_is_spared(const struct host_sources *s, const char *real)
+/*
+ * Returns whether the path is the directory, a file directly in it, or in one of its own entries. A
+ * service may mount a volume's files by their path, so those do not count.
+ */
+static bool dir_owns(const struct owned_dir *dir, const char *real, const struct stat *st)
 {
-	STRS_EACH (dir, &s->spared)
-		if (path_is_within(real, dir) && !strstr(real + strlen(dir), "/_data"))
+	auto_free char *name = NULL;
+	const char *rest;
+
+	if (!dir->real || !path_is_within(real, dir->real))
+		return false;
+	rest = real + strlen(dir->real);
+	if (!*rest || !dir->names)
+		return !strstr(rest, "/_data");
+	name = xstrndup(rest + 1, strcspn(rest + 1, "/"));
+	return str_is_one_of(name, dir->names) ? !strstr(rest, "/_data")
+					       : !S_ISDIR(st->st_mode) && str_same(name, rest + 1);
+}
+
+static bool path_is_spared(const struct owned_dir *owned, const char *real, const struct stat *st)
+{
+	for (size_t i = 0; i < OWNED_DIRS; i++)
+		if (dir_owns(&owned[i], real, st))
 			return true;
-	return path_is_system(real);
+	return path_is_system(real) || (!S_ISDIR(st->st_mode) && !S_ISREG(st->st_mode));
 }
 
 /* A volume that existed before keeps its own options, whatever the service's mount says. */
@@ -97,7 +130,8 @@ static int volume_device_check(const char *volumes_dir, const struct strmap_entr
 		       path->value, path->key);
 }
 
-static int source_add(struct host_sources *s, const char *path, bool restores, struct err *e)
+static int source_add(struct host_sources *s, const struct owned_dir *owned, const char *path,
+		      bool restores, struct err *e)
 {
 	auto_free char *name = volume_dir_name(path), *real = NULL;
 	struct stat st = {.st_mode = S_IFDIR};
@@ -116,10 +150,7 @@ static int source_add(struct host_sources *s, const char *path, bool restores, s
 		return e->code;
 	if (stat(real, &st) < 0 && (errno != ENOENT || !restores))
 		return err_sys(e, "cannot read the host path %.300s", path);
-	strmap_set(&s->real, path,
-		   path_is_spared(s, real) || (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
-			   ? ""
-			   : real);
+	strmap_set(&s->real, path, path_is_spared(owned, real, &st) ? "" : real);
 	return 0;
 }
 
@@ -128,17 +159,17 @@ int host_sources_find(const struct engine *engine, const struct volume_order *o,
 		      struct err *e)
 {
 	auto_free char *volumes_dir = xasprintf("%s/volumes", engine->config.data_root);
+	struct owned_dir owned[OWNED_DIRS];
 
 	if (!volumes_count_paths(&o->volumes))
 		return 0;
-	spared_add(ret, engine->config.data_root);
-	spared_add(ret, volumes_dir);
-	if (repository)
-		spared_add(ret, repository);
+	owned[0] = (struct owned_dir){spared_add(ret, engine->config.data_root), data_root_names};
+	owned[1] = (struct owned_dir){spared_add(ret, volumes_dir), NULL};
+	owned[2] = (struct owned_dir){spared_add(ret, repository), repository_names};
 	LIST_EACH (path, &o->volumes)
 		if (volume_is_path(path->key) &&
 		    ((str_is_set(path->value) && volume_device_check(volumes_dir, path, e) < 0) ||
-		     source_add(ret, path->key, restores, e) < 0))
+		     source_add(ret, owned, path->key, restores, e) < 0))
 			return e->code;
 	return 0;
 }

@@ -109,6 +109,33 @@ static void an_interrupted_switch_is_reversed(void **state)
 	switches_interrupt(false);
 }
 
+static void only_the_own_files_of_the_data_root_and_the_repository_are_spared(void **state)
+{
+	static const struct {
+		const char *path;
+		bool saved;
+	} rows[] = {{"root", false},           {"root/images.db", false},
+		    {"root/photos", true},     {"root/swarm/raft", false},
+		    {"root/volumes/v", false}, {"root/volumes/v/_data", true},
+		    {"repo", false},           {"repo/data", false},
+		    {"repo/dumps/db", true}};
+	auto_free char *root = xasprintf("%s/root", top), *repository = xasprintf("%s/repo", top);
+	struct engine engine = {.config.data_root = root};
+
+	(void)output("mkdir -p root/photos root/swarm/raft root/volumes/v/_data repo/data "
+		     "repo/dumps/db; touch root/images.db");
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		auto_free char *path = xasprintf("%s/%s", top, rows[i].path);
+		CLEANUP(host_sources_done) struct host_sources found = {0};
+		struct volume_order o = {0};
+
+		strmap_set(&o.volumes, path, "");
+		assert_ok(host_sources_find(&engine, &o, repository, false, &found, &e), &e);
+		assert_string_equal(strmap_get(&found.real, path), rows[i].saved ? path : "");
+		strmap_done(&o.volumes);
+	}
+}
+
 static void each_host_path_has_one_name_in_a_snapshot(void **state)
 {
 	auto_free char *name = volume_dir_name("/srv/my_app-1.0/a b");
@@ -126,6 +153,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_interrupted_switch_is_finished_and_keeps_every_old_file),
 		TEST(an_interrupted_switch_is_reversed),
+		TEST(only_the_own_files_of_the_data_root_and_the_repository_are_spared),
 		TEST(each_host_path_has_one_name_in_a_snapshot),
 	};
 	int failed;
