@@ -8,9 +8,13 @@
 #include "agent/engine/engine_volumes.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_local.h"
+#include "base/crypt/crypto.h"
+#include "base/id.h"
 #include "base/path/path_pattern.h"
 #include "base/str.h"
 #include "model/service/mount.h"
+
+#define TAG_BYTES 6
 
 char *host_path_resolve(const char *path, struct err *e)
 {
@@ -43,6 +47,21 @@ void host_path_aliases_add(const struct volume_order *o, const char *path, const
 	for (size_t i = 0; str_is_set(real) && i < ARRAY_LEN(names); i++)
 		if (str_is_set(names[i]))
 			strmap_set(ret, names[i], "");
+}
+
+char *host_paths_tag_argument(const struct engine *engine, const struct volume_order *o)
+{
+	auto_buf text = BUF_INIT(SIZE_MAX);
+	char digest[2 * TAG_BYTES + 1];
+	uint8_t hash[SHA256_LEN];
+
+	(void)buf_adds(&text, engine->id);
+	LIST_EACH (volume, &o->volumes)
+		if (volume_is_path(volume->key))
+			(void)buf_addf(&text, "\n%s", volume->key);
+	crypto_sha256(buf_text(&text), text.len, hash);
+	hex_encode(hash, TAG_BYTES, digest);
+	return xasprintf("--tag=paths=%s", digest);
 }
 
 bool name_is_of_restore(const char *name)

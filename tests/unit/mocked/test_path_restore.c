@@ -13,6 +13,7 @@
 #include "agent/mover/files/path_restore.h"
 #include "base/file.h"
 #include "base/str.h"
+#include "model/swarm/restic_snapshot.h"
 #include "unit/wrap.h"
 
 #define LIST "cd srv; grep -r --exclude-dir='.shoal-*' . . | sort | tr '\\n' ' '"
@@ -136,6 +137,35 @@ static void only_the_own_files_of_the_data_root_and_the_repository_are_spared(vo
 	}
 }
 
+/* Returns the series of a backup of the path on the host. The caller frees it. */
+static char *series_of(char *host, const char *path)
+{
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	struct volume_order o = {0};
+	auto_free char *argument = NULL, *json = NULL;
+
+	strmap_set(&o.volumes, path, "");
+	argument = host_paths_tag_argument(&(struct engine){.id = host}, &o);
+	strmap_done(&o.volumes);
+	json = xasprintf("[{\"id\":\"%064d\",\"hostname\":\"swarm\",\"tags\":[\"shoal\","
+			 "\"service=db\",\"slot=1\",\"history=h\",\"%s\"]}]",
+			 0, argument + strlen("--tag="));
+	assert_ok(restic_snapshots_parse(json, strlen(json), &list, &e), &e);
+	assert_int_equal(list.n, 1);
+	return xstrdup(list.v[0].series);
+}
+
+static void backups_of_another_path_or_host_are_another_series(void **state)
+{
+	char one[] = "one", two[] = "two";
+	auto_free char *first = series_of(one, "/srv/a"), *again = series_of(one, "/srv/a");
+	auto_free char *path = series_of(one, "/srv/b"), *host = series_of(two, "/srv/a");
+
+	assert_string_equal(first, again);
+	assert_string_not_equal(first, path);
+	assert_string_not_equal(first, host);
+}
+
 static void each_host_path_has_one_name_in_a_snapshot(void **state)
 {
 	auto_free char *name = volume_dir_name("/srv/my_app-1.0/a b");
@@ -154,6 +184,7 @@ int main(void)
 		TEST(an_interrupted_switch_is_finished_and_keeps_every_old_file),
 		TEST(an_interrupted_switch_is_reversed),
 		TEST(only_the_own_files_of_the_data_root_and_the_repository_are_spared),
+		TEST(backups_of_another_path_or_host_are_another_series),
 		TEST(each_host_path_has_one_name_in_a_snapshot),
 	};
 	int failed;
