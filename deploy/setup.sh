@@ -260,7 +260,8 @@ tag=nvamch9k     # of a daemon with the exec root /run/shoal (net_tag_from()); o
 if_id=0x923fb2a3 # of that daemon's ESP states and policies (esp_interface_id())
 
 unmount() { # FOLDER: all below it, as what is mounted there is not ours to delete (a volume's disk or share)
-	awk -v folder="$1/" 'index($5, folder) == 1 { print $5 }' /proc/self/mountinfo | sort -r | while read -r mount; do
+	folder=$(readlink -m "$1") # the mount table has no symbolic links
+	awk -v folder="$folder/" 'index($5, folder) == 1 { print $5 }' /proc/self/mountinfo | sort -r | while read -r mount; do
 		mount=$(printf '%b' "$(printf '%s' "$mount" | sed 's/\\/\\0/g')") # a space is written as \040
 		umount "$mount" || umount --lazy "$mount"
 	done

@@ -47,3 +47,13 @@ def test_a_purge_without_volumes_leaves_nothing(daemon):
         data_purge
         find /var/lib /etc -maxdepth 1 -name shoal""")
     assert not found and "kept" not in output
+
+
+def test_a_purge_spares_what_is_mounted_in_a_data_root_behind_a_link(daemon):
+    found, _ = on_a_host(daemon, """
+        mv /var/lib/shoal /var/lib/disk; ln -s disk /var/lib/shoal
+        mkdir -p /var/lib/own /var/lib/disk/containers/mounted; touch /var/lib/own/file
+        mount --bind /var/lib/own /var/lib/disk/containers/mounted
+        data_purge
+        ls /var/lib/own""")
+    assert found == ["file"]
