@@ -107,5 +107,5 @@ def test_a_rehearsal_of_an_earlier_state_writes_nothing_until_backups_are_enable
     wait_for("a backup", lambda: shoal(swarm, "m3", "backup", "run", "db").returncode == 0,
              LONG_S)
     latest, = json.loads(lost.repository.restic("--no-lock", "snapshots", "--json", "latest", "--host", lost.origin,
-                                                "--tag", "service=db,slot=1"))
+                                                "--tag", "shoal,service=db,slot=1"))
     assert latest["id"] == lost.empty
