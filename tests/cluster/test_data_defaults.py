@@ -2,6 +2,9 @@
 Data gets backups from the repository alone, and a standby from one setting of the swarm, without any label.
 """
 
+import json
+import subprocess
+
 import pytest
 from repositorylib import LONG_S, Repository, fails, ok, snapshots, volume_path
 from swarmlib import IMAGE
@@ -37,7 +40,8 @@ def test_a_stack_without_labels_is_saved_once_restored_and_rebuilt(make_cluster,
     swarm = make_cluster(2, 0, formed=False)
     ok(swarm, "m1", "swarm", "init")
     (tmp_path / "compose.yaml").write_text(STACK.format(image=IMAGE))
-    ok(swarm, "m1", "stack", "deploy", "--detach=false", "--resolve-image=never", "-c", tmp_path / "compose.yaml", "shop")
+    ok(swarm, "m1", "stack", "deploy", "--detach=false", "--resolve-image=never", "-c", tmp_path / "compose.yaml",
+       "shop")
     uploads = volume_path(swarm, "m1", "shop_uploads") / "value"
     uploads.write_text("pictures")
     assert ok(swarm, "m1", "service", "data", "--format={{.LastBackup}}").split() == ["never"] * 5
@@ -89,9 +93,42 @@ def test_one_setting_fails_a_slot_over_without_a_label(make_cluster):
     assert "Standby copies:" in ok(swarm, "m1", "service", "inspect", "--pretty", "db")
 
     swarm.tool("crash", first)
-    wait_for("the failover", lambda: "succeeded" in ok(swarm, "m1", "service", "data", "--format={{.Operation}}"), LONG_S)
+    wait_for("the failover", lambda: "succeeded" in ok(swarm, "m1", "service", "data", "--format={{.Operation}}"),
+             LONG_S)
     assert (volume_path(swarm, "w2" if first == "w1" else "w1", "data") / "value").read_text() == "orders"
 
     ok(swarm, "m1", "swarm", "update", "--standby=off", "--standby-failover=manual")
     assert "Standby" not in ok(swarm, "m1", "info")
     wait_for("the end of the standby", lambda: "Standby" not in slots(swarm, "m1")["db.1"])
+
+
+def test_dockers_client_keeps_the_setting_and_a_label_until_it_removes_that(make_cluster, tmp_path):
+    swarm = make_cluster(1, 0)
+    path = tmp_path / "compose.yaml"
+
+    def docker(*argv):
+        done = subprocess.run(["docker", "-H", f"unix://{swarm.socket('m1')}", *argv], text=True, check=False,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=LONG_S)
+        assert done.returncode == 0, done.stderr
+        return done.stderr
+
+    def deploy():
+        return docker("stack", "deploy", "--resolve-image=never", "-c", path, "shop")
+
+    def schedule():
+        return swarm.get("m1", "/services/shop_db")["Spec"]["Labels"].get("shoal.backup")
+
+    path.write_text(json.dumps({"version": "3.8", "volumes": {"data": {}}, "services": {
+        "db": {"image": IMAGE, "stop_grace_period": "0s", "volumes": ["data:/data"]}}}))
+    deploy()
+    swarm.wait_running("m1", "shop_db", 1)
+    wait_for("the binding", lambda: slots(swarm, "m1"))
+    ok(swarm, "m1", "service", "update", "--quiet", "--label-add=shoal.backup=@hourly", "shop_db")
+    assert "keeps labels that its file lacks (shoal.backup)" in deploy() and schedule() == "@hourly"
+    assert "shoal.backup is removed" in docker("service", "update", "--detach", "--label-rm=shoal.backup", "shop_db")
+    assert schedule() is None
+
+    ok(swarm, "m1", "swarm", "update", "--standby=1m")
+    docker("swarm", "update", "--task-history-limit=4")
+    assert "  Standby: 1m0s\n" in ok(swarm, "m1", "info")
+    wait_for("the reason", lambda: "standby: " in ok(swarm, "m1", "service", "data"))
