@@ -50,6 +50,8 @@ void successor_lend(struct controller_scheduler *c, const struct store *s, const
  */
 const char *slot_node_claim(const struct controller_step *step, const struct slot_set *partners,
 			    struct buf *why);
+/* Returns the node that the slot uses, even if it is not bound to it yet, or NULL. */
+const char *slot_node_now(const struct controller_step *step, const struct slot_ref *r);
 /* Returns a node for partners without data: that of their directories or of a reader; or NULL. */
 const char *slot_node_suggest(const struct controller_step *step, const struct slot_set *partners);
 /* Places the task, preferably on a node that its partners can follow it to, or says why not. */

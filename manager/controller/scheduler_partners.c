@@ -21,8 +21,7 @@ static bool task_is_placed_in(const struct task *t, const struct slot_ref *r)
 	       task_is_live(t);
 }
 
-/* Returns the node that the slot uses, even if it is not bound to it yet, or NULL. */
-static const char *slot_node_now(const struct controller_step *step, const struct slot_ref *r)
+const char *slot_node_now(const struct controller_step *step, const struct slot_ref *r)
 {
 	const struct sticky_slot *bound = sticky_slot_find(r->svc->sticky, r->slot);
 	const struct task *t;

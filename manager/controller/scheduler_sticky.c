@@ -347,6 +347,8 @@ static const char *slot_node_choose(const struct controller_step *step, const st
 	if (why->len)
 		return id;
 	if (!id) {
+		if (service_is_job(&svc->spec) && !claimed) /* its tasks run in parallel */
+			claimed = slot_node_now(step, set->v);
 		id = claimed ? claimed : copy_choose(step, svc, t, why);
 		return id || why->len ? id : slot_node_suggest(step, set);
 	}
@@ -457,10 +459,12 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 	if (writer_await(step, svc, t, id) ||
 	    (always && bound && predecessor_await(step, svc, t, slot)))
 		return true;
-	if (!id && set.n > 1)
+	if (!id && set.n == 1 && !(always && service_is_job(&svc->spec)))
+		return false;
+	if (!id) {
 		task_place_first(c, step, g, &set, t);
-	if (!id)
-		return set.n > 1;
+		return true;
+	}
 	if (exclusive_job_await(step, svc, t, id))
 		return true;
 	n = store_node(step->store, id);

@@ -380,6 +380,23 @@ static void a_job_stays_with_its_own_volume(void **state)
 	assert_string_equal(run_of("dump")->node, "n2");
 }
 
+static void the_parallel_tasks_of_a_job_share_one_volume(void **state)
+{
+	struct service *s = job("render", "frames");
+	struct job_mode *mode = s->spec.mode.replicated_job;
+	const uint64_t three = 3;
+	const struct task *t;
+	struct store_walk w;
+
+	mode->max_concurrent = xmemdup(&three, sizeof three);
+	mode->total_completions = xmemdup(&three, sizeof three);
+	start(s);
+	assert_int_equal(store_service_task_count(c->store, named("render")->o.id), 3);
+	store_walk_service_tasks(&w, c->store, named("render")->o.id);
+	while ((t = store_walk_next(&w)))
+		assert_string_equal(t->node, sticky_node(named("render")->sticky, 1));
+}
+
 static void a_job_follows_its_service_to_the_node_that_the_user_has_chosen(void **state)
 {
 	start(job("report", "data"));
@@ -602,6 +619,7 @@ int main(void)
 		SWARM_TEST(a_job_runs_on_the_volume_of_its_service_also_after_a_move),
 		SWARM_TEST(a_service_starts_where_its_migration_has_written),
 		SWARM_TEST(a_job_stays_with_its_own_volume),
+		SWARM_TEST(the_parallel_tasks_of_a_job_share_one_volume),
 		SWARM_TEST(a_job_follows_its_service_to_the_node_that_the_user_has_chosen),
 		SWARM_TEST(a_running_job_delays_a_move_but_not_a_failover),
 		SWARM_TEST(a_reader_runs_on_the_volume_of_its_writer_also_after_a_move),
