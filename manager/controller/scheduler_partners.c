@@ -30,7 +30,7 @@ const char *slot_node_now(const struct controller_step *step, const struct slot_
 	if (bound && bound->node && !bound->removed)
 		return bound->node;
 	for (store_walk_service_tasks(&w, step->store, r->svc->o.id); (t = store_walk_next(&w));)
-		if (task_is_placed_in(t, r))
+		if (task_is_placed_in(t, r) && !task_predates_data(step->store, t))
 			return t->node;
 	for (size_t i = 0; i < step->out->n; i++) {
 		t = (const struct task *)step->out->v[i].object;

@@ -396,6 +396,18 @@ static bool data_may_be_remote(const struct service *svc)
 	return false;
 }
 
+/* Returns whether a lower slot has a live task with the service's data. Slots may have gaps. */
+static bool lower_replica_exists(const struct store *s, const struct task *t)
+{
+	const struct task *other;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, t->service); (other = store_walk_next(&w));)
+		if (other->slot < t->slot && task_is_live(other) && !task_predates_data(s, other))
+			return true;
+	return false;
+}
+
 /*
  * Returns true, and says why, if a replica has to wait for the first one. It waits for a container
  * if that node may lack the host directory, or find it on a network file system, which binds
@@ -404,13 +416,14 @@ static bool data_may_be_remote(const struct service *svc)
 static bool first_replica_await(struct controller_step *step, const struct service *svc,
 				const struct task *t)
 {
-	const struct sticky_slot *first = sticky_slot_find(svc->sticky, 1);
-	bool placed = first && first->node;
+	const struct sticky_slot *first = replica_first_bound(svc);
 
 	if (t->slot == 1 || sticky_node(svc->sticky, t->slot) || !service_replicas_share(svc))
 		return false;
-	if (data_may_be_remote(svc) ? placed && !first->unused
-				    : placed || t->slot <= LIMIT_PARTNER_REPLICAS)
+	if (data_may_be_remote(svc) ? first && !first->unused
+				    : first || t->slot <= LIMIT_PARTNER_REPLICAS)
+		return false;
+	if (!lower_replica_exists(step->store, t))
 		return false;
 	task_explain(step, t, REASON_DEPENDENCY,
 		     "waiting for the first replica, whose data it shares");

@@ -46,8 +46,28 @@ static bool task_has_started(const struct task *t)
 	       (t->status.state >= TASK_READY && t->status.state != TASK_REJECTED);
 }
 
+/* A single replica may write to an unnamed volume as it exits, so its node still counts. */
+bool task_predates_data(const struct store *s, const struct task *t)
+{
+	const struct service *svc = store_service(s, t->service);
+	const struct template *tpl;
+	struct service as;
+
+	if (!svc || t->template_version == svc->template_version || !service_data_mount(svc) ||
+	    (svc->facts && svc->facts->unnamed && !service_has_replicas(&svc->spec)))
+		return false;
+	tpl = store_template(s, t->service, t->template_version);
+	if (!tpl)
+		return false;
+	as = (struct service){.spec = svc->spec, .facts = svc->facts};
+	as.spec.task = tpl->spec;
+	return !service_data_mount(&as);
+}
+
 static void evidence_add(const struct store *s, const struct task *t, struct evidence *known)
 {
+	if (task_predates_data(s, t))
+		return;
 	newer_take(&known->newest, t);
 	known->started |= task_has_started(t);
 	if (task_is_live(t) && node_keeps_tasks(store_node(s, t->node)))

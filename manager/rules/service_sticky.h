@@ -8,6 +8,8 @@
 #include "manager/store/store.h"
 #include "model/swarm/bindings.h"
 
+/* Returns whether the task is from before its service had data, so that its node means nothing. */
+bool task_predates_data(const struct store *s, const struct task *t);
 /* Returns the service's status, brought up to date with its tasks. The caller frees it. */
 struct sticky_status *service_sticky_derive(const struct store *s, const struct service *svc);
 /* Replaces the slot's binding. With `follow`, the sticky controller then replaces its task. */

@@ -209,16 +209,26 @@ static uint64_t partner_of(struct slot_ref r, const struct service *other)
 	return !service_is_spread(r.svc) && slot_writes_for(partner, r) ? partner.slot : 0;
 }
 
+const struct sticky_slot *replica_first_bound(const struct service *svc)
+{
+	for (size_t i = 0; svc->sticky && i < svc->sticky->slots.n; i++)
+		if (svc->sticky->slots.v[i].node)
+			return &svc->sticky->slots.v[i];
+	return NULL;
+}
+
 /* Replicas go where the first one is. While that has no node, any other one's counts. */
 static bool replicas_add(struct slot_set *set, struct slot_ref from)
 {
-	const struct sticky_slot *first = sticky_slot_find(from.svc->sticky, 1);
+	const struct sticky_slot *first = replica_first_bound(from.svc);
 
 	if (!service_replicas_share(from.svc))
 		return true;
 	if (from.slot > 1)
 		return slot_set_add(set, (struct slot_ref){from.svc, 1});
-	if (first && first->node && !first->removed)
+	if (first)
+		(void)slot_set_add(set, (struct slot_ref){from.svc, first->slot});
+	if (first && first->slot == 1 && !first->removed)
 		return true;
 	for (from.slot = 2; slot_is_wanted(from) && from.slot <= LIMIT_PARTNER_REPLICAS;
 	     from.slot++)

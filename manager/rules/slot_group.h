@@ -39,6 +39,8 @@ bool slot_writes_for(struct slot_ref a, struct slot_ref b);
 bool slot_is_follower(struct slot_ref r);
 /* Returns whether the service's replicas write to common data, and so belong on one node. */
 bool service_replicas_share(const struct service *svc);
+/* Returns the service's lowest slot that has a node, or NULL. */
+const struct sticky_slot *replica_first_bound(const struct service *svc);
 /* Returns whether an affinity rule keeps the two services' tasks on different nodes. */
 bool services_avoid_each_other(const struct service *a, const struct service *b);
 /* Returns whether the service has enough replicas for a task in the slot. */

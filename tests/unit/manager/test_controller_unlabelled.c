@@ -189,6 +189,69 @@ static void more_replicas_than_a_group_has_still_share_a_node(void **state)
 	assert_string_not_equal(runs_on("app", 1), "");
 }
 
+/* Requests an update with which the service also mounts `source`, and lets that update end. */
+static int mount_gain(const char *name, const char *source)
+{
+	struct service *s = object_clone(&named(name)->o), *model = plain(name, 1, source);
+	struct mount *m = LIST_ADD(&s->spec.task.container->mounts);
+	int rc;
+
+	table_copy(&mount_table, m, model->spec.task.container->mounts.v);
+	str_set(&m->target, "/gained");
+	rc = ask((struct control_request){.op = CONTROL_SERVICE_UPDATE,
+					  .id = s->o.id,
+					  .version = s->o.version.index,
+					  .service = &s->spec});
+	object_free(&s->o);
+	object_free(&model->o);
+	for (int i = 0; rc == 0 && i < 30; i++)
+		time_pass(6 * SECOND);
+	return rc;
+}
+
+static void replicas_that_gain_their_first_data_come_together(void **state)
+{
+	static const char *const sources[] = {"uploads", "/srv/uploads"};
+	const uint64_t replicas = LIMIT_PARTNER_REPLICAS + 3;
+
+	for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
+		const char *name = i ? "web" : "app";
+
+		start(plain(name, replicas, NULL));
+		assert_ok(mount_gain(name, sources[i]), &last);
+		assert_true(service_update_is_over(named(name)));
+		assert_string_not_equal(runs_on(name, 1), "");
+		for (uint64_t slot = 2; slot <= replicas; slot++)
+			assert_string_equal(runs_on(name, slot), runs_on(name, 1));
+	}
+}
+
+static void a_service_that_gains_its_first_volume_goes_to_that_volume(void **state)
+{
+	start_on("n2", plain("worker", 1, NULL));
+	assert_ok(mount_gain("worker", "data"), &last);
+	assert_string_equal(runs_on("worker", 1), "n1");
+}
+
+static void replicas_without_a_first_slot_still_share_their_data(void **state)
+{
+	start_on("n1", plain("app", 1, NULL));
+	node_availability(c, "n1", AVAILABILITY_PAUSE);
+	service_scale(c, named("app")->o.id, 3);
+	work();
+	node_availability(c, "n1", AVAILABILITY_ACTIVE);
+	c->fate = never_prepared;
+	task_report(c, task_in(c, named("app")->o.id, 1), TASK_FAILED);
+	work();
+	service_scale(c, named("app")->o.id, 2);
+	c->fate = NULL;
+	time_pass(MINUTE);
+	assert_string_equal(runs_on("app", 1), "");
+	assert_ok(mount_gain("app", "/srv/uploads"), &last);
+	assert_string_not_equal(runs_on("app", 2), "");
+	assert_string_equal(runs_on("app", 3), runs_on("app", 2));
+}
+
 static void binding_one_replica_takes_the_others_along(void **state)
 {
 	start_on("n2", plain("app", 2, "uploads"));
@@ -605,6 +668,9 @@ int main(void)
 		SWARM_TEST(mounts_without_data_bind_nothing),
 		SWARM_TEST(replicas_with_one_volume_share_a_node_and_move_together),
 		SWARM_TEST(more_replicas_than_a_group_has_still_share_a_node),
+		SWARM_TEST(replicas_that_gain_their_first_data_come_together),
+		SWARM_TEST(a_service_that_gains_its_first_volume_goes_to_that_volume),
+		SWARM_TEST(replicas_without_a_first_slot_still_share_their_data),
 		SWARM_TEST(binding_one_replica_takes_the_others_along),
 		SWARM_TEST(replicas_that_the_file_spreads_have_a_volume_each),
 		SWARM_TEST(only_replicas_that_write_together_may_overlap),
