@@ -342,6 +342,9 @@ void control_image_keep(struct control *c, const struct service *s, struct servi
 			bool redeploys);
 /* Warns about each place whose data a replacement of a task would lose or could corrupt. */
 void control_volume_warn(struct control *c, const struct service_spec *spec);
+/* Prepares the bindings of `s` for an update to `to`. Refuses one that would split a volume. */
+int control_sticky_update(struct control *c, struct service *s, const struct service_spec *to,
+			  struct err *e);
 /* Warns if `s`, as changed by an update or rollback of `old`, has sticky labels without effect. */
 void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
 			 bool rollback);

@@ -342,6 +342,8 @@ static int service_spec_update(struct control *c, struct service *s,
 		rc = err_set(e, -EINVAL, "the mode of service %s cannot change from %s to %s",
 			     s->spec.name, service_mode_name(&s->spec.mode),
 			     service_mode_name(&spec.mode));
+	if (rc == 0 && !c->restored)
+		rc = control_sticky_update(c, s, &spec, e);
 	if (rc == 0) {
 		const struct image_pins *build = r->image ? NULL : commit_build_find(c, s, &spec);
 		bool repeated;

@@ -11,6 +11,7 @@
 #include "manager/access/access.h"
 #include "manager/control/control.h"
 #include "manager/quota/quota.h"
+#include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
@@ -184,6 +185,86 @@ void control_sticky_warn(struct control *c, const struct service *old, const str
 			"no slot of service %s is released, because the label " STICKY_RESET_LABEL
 			" has had this value before: use a new one to release slots",
 			s->spec.name);
+}
+
+/* Returns the node of a partner that writes to one of `volumes`, if that is not the slot's own. */
+static const struct node *distant_writer_find(const struct store *s, struct slot_ref r,
+					      const struct bytes *volumes, struct slot_ref *ret)
+{
+	const struct node *own = store_node(s, sticky_node(r.svc->sticky, r.slot));
+	struct slot_set partners;
+
+	slot_partners_find(s, r.svc, r.slot, &partners);
+	LIST_EACH (other, &partners) {
+		const struct node *n =
+			store_node(s, str_or_empty(sticky_node(other->svc->sticky, other->slot)));
+		struct bytes theirs;
+		bool writes;
+
+		if (!own || !n || n == own || other->svc == r.svc || slot_is_follower(*other) ||
+		    service_is_spread(other->svc) ||
+		    (!scheduler_allows(&r.svc->spec.task, n) &&
+		     !scheduler_allows(&other->svc->spec.task, own)))
+			continue;
+		theirs = service_slot_data(s, other->svc, other->slot, n->o.id);
+		writes = sticky_digests_intersect(volumes, &theirs);
+		free(theirs.p);
+		if (writes) {
+			*ret = *other;
+			return n;
+		}
+	}
+	return NULL;
+}
+
+/* Refuses a new mount with which a bound slot would get an empty copy of a partner's volume. */
+static int gained_volumes_check(const struct store *s, const struct service *old, struct slot_ref r,
+				struct err *e)
+{
+	const char *node = sticky_node(old->sticky, r.slot), *name = old->spec.name;
+	struct bytes gained = service_slot_volumes(s, r.svc, r.slot, node);
+	struct bytes had = service_slot_volumes(s, old, r.slot, node);
+	const struct node *n;
+	struct slot_ref writer;
+
+	sticky_digest_remove(&gained, &had);
+	n = gained.n ? distant_writer_find(s, r, &gained, &writer) : NULL;
+	free(gained.p);
+	free(had.p);
+	if (!n)
+		return 0;
+	return err_set(
+		e, -EINVAL,
+		"service %s cannot mount the volume that service %s has on node %.64s, "
+		"because it is bound to node %.64s. First run `shoal service move %s.%" PRIu64
+		" %.64s`, or `shoal service bind` if it has no data to take along",
+		name, writer.svc->spec.name, hostname_of(n), node_id_name(s, node), name, r.slot,
+		hostname_of(n));
+}
+
+int control_sticky_update(struct control *c, struct service *s, const struct service_spec *to,
+			  struct err *e)
+{
+	struct service after = *s; /* shallow copy */
+
+	after.spec = *to;
+	if (!s->sticky || service_sticky_mode(&after) != STICKY_ALWAYS ||
+	    slot_is_follower((struct slot_ref){&after, 1}) || service_is_spread(&after))
+		return 0;
+	/* The nodes that replicas prefer for their unnamed volumes do not count for real data. */
+	if (service_sticky_mode(s) == STICKY_PREFER && !strmap_get(&s->spec.labels, STICKY_LABEL) &&
+	    service_data_mount(&after) && service_has_replicas(to) && service_update_is_over(s)) {
+		table_free(&sticky_status_table, TAKE_PTR(s->sticky));
+		return 0;
+	}
+	LIST_EACH (slot, &s->sticky->slots) {
+		struct slot_ref r = {&after, slot->slot};
+
+		if (slot->node && !slot->removed && slot_is_wanted(r) &&
+		    gained_volumes_check(c->view, s, r, e) < 0)
+			return e->code;
+	}
+	return 0;
 }
 
 void control_sticky_keep(struct control *c, const struct service *s)

@@ -102,7 +102,8 @@ static void own_volumes_claim(struct claim *c, const struct slot_set *partners)
 }
 
 /* Returns whether the constraints of both services allow some node. */
-static bool services_can_meet(const struct store *s, const struct service *a, const struct service *b)
+static bool services_can_meet(const struct store *s, const struct service *a,
+			      const struct service *b)
 {
 	const struct node *n;
 	struct store_walk w;
@@ -120,15 +121,18 @@ static void excluded_writer_explain(const struct controller_step *step,
 	const struct service *svc = partners->v[0].svc;
 
 	for (const struct slot_ref *r = partners->v + 1; r < partners->v + partners->n; r++) {
-		const struct node *n = store_node(step->store, str_or_empty(slot_node_now(step, r)));
+		const struct node *n =
+			store_node(step->store, str_or_empty(slot_node_now(step, r)));
 
 		if (!n || r->svc == svc || scheduler_allows(&svc->spec.task, n) ||
-		    !slot_writes_for(*r, partners->v[0]) || !services_can_meet(step->store, svc, r->svc))
+		    !slot_writes_for(*r, partners->v[0]) ||
+		    !services_can_meet(step->store, svc, r->svc))
 			continue;
-		(void)buf_addf(why,
-			       "it shares a volume with %s.%" PRIu64 " on node %.64s, which its "
-			       "constraints exclude; `shoal service move` takes that slot elsewhere",
-			       r->svc->spec.name, r->slot, node_id_name(step->store, n->o.id));
+		(void)buf_addf(
+			why,
+			"it shares a volume with %s.%" PRIu64 " on node %.64s, which its "
+			"constraints exclude; `shoal service move` takes that slot elsewhere",
+			r->svc->spec.name, r->slot, node_id_name(step->store, n->o.id));
 		return;
 	}
 }

@@ -233,6 +233,18 @@ static void a_service_that_gains_its_first_volume_goes_to_that_volume(void **sta
 	assert_string_equal(runs_on("worker", 1), "n1");
 }
 
+static void a_bound_service_cannot_gain_a_volume_that_is_on_another_node(void **state)
+{
+	start_on("n2", plain("worker", 1, "spool"));
+	REPORT("n2", "spool");
+	assert_refused(mount_gain("worker", "data"), "`shoal service move worker.1 n1`");
+	assert_ok(request_for("worker", CONTROL_SLOT_MOVE, "n1"), &last);
+	time_pass(SECOND);
+	REPORT("n1", "data", "spool");
+	assert_ok(mount_gain("worker", "data"), &last);
+	assert_string_equal(runs_on("worker", 1), "n1");
+}
+
 static void replicas_without_a_first_slot_still_share_their_data(void **state)
 {
 	start_on("n1", plain("app", 1, NULL));
@@ -548,6 +560,15 @@ static void unnamed_volumes_without_data_outlast_an_update_but_not_their_node(vo
 	assert_string_not_equal(runs_on("idle", 1), "n1");
 }
 
+static void replicas_with_unnamed_volumes_come_together_for_their_first_data(void **state)
+{
+	start(plain("web", 3, NULL));
+	container_report("web", 1, TASK_RUNNING, WRITTEN("/app/sessions"));
+	assert_ok(mount_gain("web", "data"), &last);
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_string_equal(runs_on("web", slot), "n1");
+}
+
 static void an_image_without_the_volume_ends_the_wait(void **state)
 {
 	start_on("n2", plain("app", 1, NULL));
@@ -670,6 +691,7 @@ int main(void)
 		SWARM_TEST(more_replicas_than_a_group_has_still_share_a_node),
 		SWARM_TEST(replicas_that_gain_their_first_data_come_together),
 		SWARM_TEST(a_service_that_gains_its_first_volume_goes_to_that_volume),
+		SWARM_TEST(a_bound_service_cannot_gain_a_volume_that_is_on_another_node),
 		SWARM_TEST(replicas_without_a_first_slot_still_share_their_data),
 		SWARM_TEST(binding_one_replica_takes_the_others_along),
 		SWARM_TEST(replicas_that_the_file_spreads_have_a_volume_each),
@@ -692,6 +714,7 @@ int main(void)
 		SWARM_TEST(readers_that_started_first_join_their_writer),
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
 		SWARM_TEST(unnamed_volumes_without_data_outlast_an_update_but_not_their_node),
+		SWARM_TEST(replicas_with_unnamed_volumes_come_together_for_their_first_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
