@@ -38,7 +38,8 @@ def test_a_purge_leaves_volumes_and_foreign_files_and_says_so(daemon, swarm):
         ls -A /var/lib/shoal; ls -A /etc/shoal; cat /var/lib/shoal/volumes/orders/_data/1""")
     assert found == ["dumps", "images.db.saved", "volumes", "key.pem", "paid"]
     assert "deleting /etc/shoal/daemon.json, and the images, containers, logs and swarm state" in output
-    assert "kept the volumes in /var/lib/shoal/volumes" in output and "kept other files in /etc/shoal: key.pem" in output
+    assert "kept the volumes in /var/lib/shoal/volumes" in output
+    assert "kept other files in /etc/shoal: key.pem" in output
 
 
 def test_a_purge_without_volumes_leaves_nothing(daemon):

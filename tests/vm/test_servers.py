@@ -385,19 +385,21 @@ def test_backups_keep_their_order_after_a_clock_that_was_ahead(servers):
     create(servers, "notes", "--constraint node.hostname==a --mount src=notes,dst=/data "
            "--label 'shoal.backup=0 3 * * *' --label shoal.backup.keep=2", IDLE)
     a.sh("shoal exec notes.1 sh -c 'echo old >/data/note'")
-    with wrong_clock(a, 100):
-        (postdated,) = servers.wait("the jump starts the scheduled backup", snapshots)
 
     def back_up(note):
         a.sh(f"shoal exec notes.1 sh -c 'echo {note} >/data/note'")
         return re.search(r"saved snapshot (\w+)", a.sh("shoal backup run notes 2>&1"))[1]
 
+    with wrong_clock(a, 100):
+        (scheduled,) = servers.wait("the jump starts the scheduled backup", snapshots)
+        servers.wait("its end", lambda: "backup" not in a.sh("shoal service data --format '{{.Operation}}' notes"))
+        postdated = back_up("ahead")
     first = back_up("new")
     a.sh("shoal exec notes.1 rm /data/note; shoal backup restore --yes notes.1")
     assert a.sh("shoal exec notes.1 cat /data/note") == "new"
     second = back_up("newer")
-    servers.wait("retention has removed a snapshot", lambda: len(snapshots()) == 2)
-    assert set(snapshots()) == {first, second}, f"the postdated snapshot is {postdated}"
+    servers.wait("retention has removed a snapshot", lambda: len(snapshots()) == 3)
+    assert set(snapshots()) == {scheduled, first, second}, f"the postdated snapshot is {postdated}"
 
 
 def test_one_restart_repairs_a_bad_setting(servers):
