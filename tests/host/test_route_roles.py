@@ -64,6 +64,7 @@ TABLE = [
         DELETE /images/{name}, GET /images/get, GET /images/{name}/get, GET /images/search, POST /commit,
         POST /build, POST /build/prune, POST /session, POST /grpc,
         POST /volumes/create, POST /volumes/prune, PUT /volumes/{name}, DELETE /volumes/{name},
+        POST /volumes/snapshots/prune,
         POST /volumes/{name}/export, POST /volumes/{name}/import,
         POST /networks/prune, POST /networks/{id}/connect, POST /networks/{id}/disconnect,
         GET /plugins/privileges, POST /plugins/pull, POST /plugins/create, DELETE /plugins/{name},
