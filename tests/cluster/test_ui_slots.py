@@ -129,7 +129,7 @@ def test_a_failover_names_a_backup_that_is_newer_than_the_copy(swarm, page, tmp_
 
 
 def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
-    slot = Slot(swarm, "m1", script=IDLE)
+    slot = Slot(swarm, "m1", "--label=shoal.backup=off", script=IDLE)  # A newer backup would change the warning.
     (slot.data("m1") / "value").write_text("copied")
     slot.label("shoal.standby", "1h")
     open_service(page, slot)
