@@ -532,7 +532,8 @@ class Stack(Application):
         return {"migrate": {"image": IMAGE, "command": ["sh", "-c", MIGRATION.replace("$", "$$")],
                             "environment": {"NUMBER": str(release.number),
                                             "KIND": release.kind if release.culprit == "migrate" else "good"},
-                            "volumes": [f"{self.state}:/state"]},
+                            "volumes": [f"{self.state}:/state"],  # All nodes have this directory.
+                            "deploy": {"labels": {"shoal.placement.sticky": "false"}}},
                 "api": {**self.web_service("api", release), "depends_on": migrated},
                 "web": {**self.web_service("web", release),
                         "depends_on": {**migrated, "api": {"condition": "service_healthy"}}}}

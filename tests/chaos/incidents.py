@@ -48,7 +48,7 @@ class Administrator(Actor):
         self.service = name or f"db{next(self.numbers)}"
         self.log(f"create {self.service} on the volume {self.database.volume}")
         self.succeed(NO_STALE_VOLUME, "service", "create", "-d", "--no-resolve-image", f"--name={self.service}",
-                     "--label=shoal.placement.sticky=true", "--constraint=node.role==worker",
+                     "--constraint=node.role==worker",
                      f"--mount=source={self.database.volume},target=/var/lib/postgresql/data",
                      f"--mount=type=bind,source={self.database.journal},target=/journal",
                      f"--publish={database.PORT}:{database.PORT}", f"--ready-tcp={database.PORT}",

@@ -56,7 +56,7 @@ class Owner(Actor):
         def service(image, volumes, labels, **more):
             return {"image": image, "volumes": [*volumes, f"{self.database.journal}:/journal"],
                     "environment": {"VERSION": str(self.version)}, "stop_grace_period": "4s", **more,
-                    "deploy": {"labels": {"shoal.placement.sticky": "true", **labels},
+                    "deploy": {"labels": labels,
                                "placement": {"constraints": ["node.role==worker"]}, "restart_policy": {"delay": "1s"},
                                "update_config": {"monitor": "1s"}, "rollback_config": {"monitor": "1s"}}}
 
@@ -180,8 +180,8 @@ class Owner(Actor):
 
     def roll_back_to_no_protection(self):
         self.repeat_deployment()
-        self.log("deploy a file without the labels, and one with them")
-        warnings = self.update(labels={}).stderr
+        self.log("deploy a file that turns the protection off, and one with it")
+        warnings = self.update(labels={"shoal.backup": "off", "shoal.standby": "off"}).stderr
         require("backup" in warnings and "standby" in warnings, NO_STALE_VOLUME, "the loss of protection is announced",
                 warnings)
         self.update()

@@ -29,6 +29,7 @@ class ScheduledJob(Actor):
         self.expected = 0
         self.succeed(REPORTED, "service", "create", "-d", "--no-resolve-image", f"--name={self.name}",
                      "--mode=replicated-job", f"--label={self.distant}", "--env=VERSION=0",
+                     "--label=shoal.placement.sticky=false",  # All nodes have the directory.
                      f"--mount=type=bind,source={self.state},target=/state", IMAGE, "sh", "-c", JOB)
 
     def remove(self):
