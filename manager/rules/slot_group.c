@@ -97,11 +97,27 @@ static bool slot_set_find(const struct store *s, struct slot_ref first, slot_rel
 
 /* ---- Groups ---- */
 
+/* Returns false if the service only reads its volumes, or each task has its own. */
+static bool own_slots_may_share(const struct service *svc)
+{
+	bool writes = false, common = false;
+
+	SERVICE_MOUNTS_EACH (m, svc) {
+		if (!mount_is_local_volume(m))
+			continue;
+		writes |= !m->read_only;
+		common |= !strstr(m->source, ".Task.");
+	}
+	return writes && common;
+}
+
 static bool neighbours_select(struct slot_set *set, struct slot_ref from,
 			      const struct service *other, bool all)
 {
 	const char *node = sticky_node(from.svc->sticky, from.slot);
 
+	if (other == from.svc && !own_slots_may_share(other))
+		return true;
 	for (size_t i = 0; node && other->sticky && i < other->sticky->slots.n; i++) {
 		struct slot_ref r = {other, other->sticky->slots.v[i].slot};
 
@@ -179,8 +195,7 @@ bool service_replicas_share(const struct service *svc)
 	return false;
 }
 
-/* Returns whether both services write to one host directory, or one writes within the other's. */
-static bool services_share_directory(const struct service *a, const struct service *b)
+bool services_share_directory(const struct service *a, const struct service *b)
 {
 	SERVICE_MOUNTS_EACH (m, a) {
 		if (!service_mount_stores_data(a, m) || mount_is_local_volume(m) ||
