@@ -10,9 +10,49 @@
 #include "base/str.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_state.h"
 #include "model/swarm/service.h"
 
-/* Returns a replicated service's slot that writes to one of the follower's volumes, or {0}. */
+static bool slot_leads(struct slot_ref writer, struct slot_ref follower)
+{
+	return !slot_is_follower(writer) && (slot_writes_for(writer, follower) ||
+					     services_share_directory(writer.svc, follower.svc));
+}
+
+/* The nodes of the slots that a service follows. */
+struct writer_nodes {
+	const char *first; /* NULL if there are none */
+	bool several;
+};
+
+/* Takes one pass over the stack, whereas writer_find() takes one for each partner of each slot. */
+static struct writer_nodes writer_nodes_find(const struct store *s, const struct service *svc)
+{
+	const char *stack = stack_of_member(&svc->o);
+	struct writer_nodes ret = {0};
+	const struct service *other;
+	struct store_search w;
+
+	if (!stack || !slot_is_follower((struct slot_ref){svc, 1}))
+		return ret;
+	stack_members_start(&w, s, KIND_SERVICE, stack);
+	while (!ret.several && (other = stack_members_next(&w, stack)))
+		for (size_t i = 0; other->sticky && i < other->sticky->slots.n; i++) {
+			const struct sticky_slot *slot = &other->sticky->slots.v[i];
+
+			if (!slot->node || str_same(slot->node, ret.first) ||
+			    !slot_leads((struct slot_ref){other, slot->slot},
+					(struct slot_ref){svc, slot->slot}))
+				continue;
+			ret.several = ret.first != NULL;
+			ret.first = slot->node;
+			if (ret.several)
+				break;
+		}
+	return ret;
+}
+
+/* Returns a replicated service's slot that writes to the follower's data, or {0}. */
 static struct slot_ref writer_find(const struct store *s, struct slot_ref follower,
 				   const char *node)
 {
@@ -23,8 +63,7 @@ static struct slot_ref writer_find(const struct store *s, struct slot_ref follow
 	LIST_EACH (r, &partners) {
 		const struct sticky_slot *bound = sticky_slot_find(r->svc->sticky, r->slot);
 
-		if (slot_is_follower(*r) || !bound || !bound->node || bound->removed ||
-		    !slot_writes_for(*r, follower))
+		if (!bound || !bound->node || bound->removed || !slot_leads(*r, follower))
 			continue;
 		if (str_same(bound->node, node))
 			return (struct slot_ref){0};
@@ -56,11 +95,15 @@ static struct activity slot_activity(const struct store *s, struct slot_ref r)
 }
 
 /* Returns the node to which the slot must be bound now, or NULL. */
-static const char *follower_destination(const struct store *s, struct slot_ref r, const char *node)
+static const char *follower_destination(const struct store *s, struct slot_ref r, const char *node,
+					struct writer_nodes writers)
 {
-	struct slot_ref writer = writer_find(s, r, node);
+	struct slot_ref writer;
 	struct activity own;
 
+	if (!node || !writers.first || (!writers.several && str_same(writers.first, node)))
+		return NULL;
+	writer = writer_find(s, r, node);
 	if (!writer.svc || slot_operation_of(store_slot_data(s, r.svc->o.id, r.slot)))
 		return NULL;
 	own = slot_activity(s, r);
@@ -72,19 +115,18 @@ static const char *follower_destination(const struct store *s, struct slot_ref r
 
 bool follower_must_move(const struct store *s, struct slot_ref r)
 {
-	const char *node = sticky_node(r.svc->sticky, r.slot);
-
-	return node && slot_is_follower(r) && follower_destination(s, r, node);
+	return follower_destination(s, r, sticky_node(r.svc->sticky, r.slot),
+				    writer_nodes_find(s, r.svc)) != NULL;
 }
 
 void followers_rebind(const struct store *s, const struct service *svc,
 		      struct sticky_status *status)
 {
+	const struct writer_nodes writers = writer_nodes_find(s, svc);
+
 	LIST_EACH (slot, &status->slots) {
 		struct slot_ref r = {svc, slot->slot};
-		const char *to = slot->node && slot_is_follower(r)
-					 ? follower_destination(s, r, slot->node)
-					 : NULL;
+		const char *to = follower_destination(s, r, slot->node, writers);
 		struct bytes had = {0};
 
 		if (!to)

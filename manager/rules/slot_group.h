@@ -41,6 +41,8 @@ bool slot_is_follower(struct slot_ref r);
 bool service_replicas_share(const struct service *svc);
 /* Returns the service's lowest slot that has a node, or NULL. */
 const struct sticky_slot *replica_first_bound(const struct service *svc);
+/* Returns whether both services write to one host directory, or one writes within the other's. */
+bool services_share_directory(const struct service *a, const struct service *b);
 /* Returns whether an affinity rule keeps the two services' tasks on different nodes. */
 bool services_avoid_each_other(const struct service *a, const struct service *b);
 /* Returns whether the service has enough replicas for a task in the slot. */

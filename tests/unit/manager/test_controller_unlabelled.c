@@ -502,6 +502,26 @@ static void a_running_job_delays_a_move_but_not_a_failover(void **state)
 	assert_string_equal(run_of("report")->node, db_node());
 }
 
+static void a_job_follows_the_service_whose_host_directory_it_shares(void **state)
+{
+	start_on("n2", plain("app", 1, "/srv/files"));
+	start(job("tidy", "/srv/files"));
+	assert_string_equal(run_of("tidy")->node, "n2");
+	assert_ok(request_for("app", CONTROL_SERVICE_BIND, "n3"), &last);
+	time_pass(MINUTE);
+	redeploy("tidy", 0);
+	assert_string_equal(run_of("tidy")->node, "n3");
+}
+
+static void a_job_that_gains_a_volume_runs_beside_its_writer(void **state)
+{
+	start_on("n2", plain("app", 1, "files"));
+	REPORT("n2", "files");
+	start_on("n3", job("tidy", NULL));
+	assert_ok(mount_gain("tidy", "files"), &last);
+	assert_string_equal(run_of("tidy")->node, "n2");
+}
+
 static void a_reader_runs_on_the_volume_of_its_writer_also_after_a_move(void **state)
 {
 	start(reader("nginx", 2, "data"));
@@ -710,6 +730,8 @@ int main(void)
 		SWARM_TEST(the_parallel_tasks_of_a_job_share_one_volume),
 		SWARM_TEST(a_job_follows_its_service_to_the_node_that_the_user_has_chosen),
 		SWARM_TEST(a_running_job_delays_a_move_but_not_a_failover),
+		SWARM_TEST(a_job_follows_the_service_whose_host_directory_it_shares),
+		SWARM_TEST(a_job_that_gains_a_volume_runs_beside_its_writer),
 		SWARM_TEST(a_reader_runs_on_the_volume_of_its_writer_also_after_a_move),
 		SWARM_TEST(readers_that_started_first_join_their_writer),
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
