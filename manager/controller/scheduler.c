@@ -492,6 +492,7 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	c->freed |= old && old->one_off && old->one_off->exclusive;
 	c->freed |= old && old->sticky; /* its bindings decide whose copies the volumes are */
 	c->freed |= old && cur && old->client_run != cur->client_run;
+	c->freed |= old && cur && cur->facts && !mount_facts_equal(old->facts, cur->facts);
 	c->freed |= old && quota_of_service(s, old) != quota_of_service(s, cur);
 	if ((old && affinity_is_set(&old->spec)) || (cur && affinity_is_set(&cur->spec)))
 		c->any_rules = store_has_affinity(s);
