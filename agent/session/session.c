@@ -14,7 +14,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/wire/volume_order.h"
-#include "model/wire/volume_query.h"
 
 #define REDIAL_MIN_MS 100
 #define REDIAL_MAX_MS 8000

@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
-#include "model/wire/volume_query.h"
 #include "manager/session/sharing.h"
 #include "manager/session/usage.h"
 

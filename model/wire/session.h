@@ -25,6 +25,8 @@
  *                        <-  REGISTRATIONS whenever they change
  *                        <-  VOLUMES       orders to move, back up or replicate volumes
  *   VOLUMES              ->                their results
+ *   VOLUME_QUERY         ->                before a prune
+ *                        <-  VOLUME_QUERY  those of its volumes that no service mounts
  *   CERT_REQUEST         ->                for renewal, or after a change of role or root
  *                        <-  CERT
  *   DESCRIBE, withdrawn  ->                before leaving the swarm or shutting down the host
@@ -89,6 +91,7 @@ enum session_frame {
 	SESSION_PROXY = 38, /* a proxy_update, to the agent (model/proxy/update.h) */
 	/* A volume_orders to the agent, or a volume_results from it (model/wire/volume_order.h). */
 	SESSION_VOLUMES = 39,
+	SESSION_VOLUME_QUERY = 45, /* both directions (model/wire/volume_query.h) */
 };
 
 /* The version of a network's peer table that the agent has. */

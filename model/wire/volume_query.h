@@ -9,8 +9,6 @@
 
 #include "base/table/table.h"
 
-#define SESSION_VOLUME_QUERY 45
-
 struct volume_query {
 	uint64_t id;
 	struct strs names; /* at most LIMIT_VOLUME_QUERY_NAMES */
