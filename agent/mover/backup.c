@@ -411,6 +411,8 @@ static void backup_save(struct backup *b)
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_LIFE "%" PRIu64, o->stack_life);
 	if (volumes_count_paths(&o->volumes))
 		*LIST_ADD(&args) = host_paths_tag_argument(b->w.x->engine, o);
+	if (o->by_default)
+		strs_add(&args, "--tag=" RESTIC_TAG_DEFAULT);
 	if (o->renews)
 		strs_add(&args, "--tag=" RESTIC_TAG_RENEWAL);
 	else if (o->by_token)

@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "manager/rules/image_backups.h"
+#include "manager/rules/slot_protection.h"
 #include "model/swarm/snapshot_retention.h"
 #include "model/swarm/verification.h"
 
@@ -69,13 +70,14 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 		strs_add(&p->spared, latest);
 		if (strs_has(snapshots, latest) &&
 		    maintenance_retention(store_service(s, d->service), &keep))
-			*LIST_ADD(&p->slots) =
-				(struct forget_slot){xstrdup(latest),
-						     xstrdup(d->service_name),
-						     xstrdup(d->stack),
-						     d->slot,
-						     keep,
-						     stack_tenure_latest(s, d->stack)};
+			*LIST_ADD(&p->slots) = (struct forget_slot){
+				xstrdup(latest),
+				xstrdup(d->service_name),
+				xstrdup(d->stack),
+				d->slot,
+				keep,
+				stack_tenure_latest(s, d->stack),
+				service_has_default_backups(store_service(s, d->service))};
 	}
 	ids_sort(&p->spared);
 	plan_images_read(p, s);
@@ -143,7 +145,8 @@ static void history_forget(const struct forget_plan *p, const struct restic_snap
 	size_t n = 0;
 
 	for (size_t i = 0; i < all; i++)
-		if (stack_tenure_includes(&slot->tenure, v[i]))
+		if (stack_tenure_includes(&slot->tenure, v[i]) &&
+		    (v[i]->by_default || !slot->by_default))
 			v[n++] = v[i];
 	for (size_t first = 0, end = 0; first < n; first = end) {
 		while (end < n && str_same(v[first]->series, v[end]->series))

@@ -15,6 +15,8 @@ struct forget_slot {
 	uint64_t slot;
 	struct retention keep;
 	struct stack_tenure tenure; /* snapshots outside it may be another team's, and stay */
+	bool by_default; /* no label asks for the retention, so it spares what was taken otherwise
+			  */
 };
 
 struct forget_plan {

@@ -36,6 +36,12 @@ bool service_spec_allows_two_writers(const struct service_spec *spec)
 	       update_starts_first(spec->update) || update_starts_first(spec->rollback);
 }
 
+bool service_has_default_backups(const struct service *svc)
+{
+	return service_wants_backups(svc) && !strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
+	       !strmap_get(&svc->spec.labels, BACKUP_KEEP_LABEL);
+}
+
 bool service_has_host_data(const struct service *svc)
 {
 	SERVICE_MOUNTS_EACH (m, svc)

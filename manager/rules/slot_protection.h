@@ -22,6 +22,8 @@ bool managers_know_defaults(const struct store *s);
 struct protection service_protection(const struct store *s, const struct service *svc);
 /* Returns whether the service has scheduled backups in a swarm with a repository. */
 bool service_wants_backups(const struct service *svc);
+/* Returns whether it has them although no label sets their schedule or their retention. */
+bool service_has_default_backups(const struct service *svc);
 /* Returns whether the service stores data in a host directory, which no standby copy has. */
 bool service_has_host_data(const struct service *svc);
 /* Returns whether the service lets two tasks of a slot run at once, which no lease can fence. */

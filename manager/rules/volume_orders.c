@@ -282,6 +282,7 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 		o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
 	o->by_token = b->by_token;
 	o->manual = b->manual;
+	o->by_default = service_has_default_backups(x->svc);
 	o->renews = b->renews;
 	o->stack_life = x->svc->stack_life;
 	repository_add(x);

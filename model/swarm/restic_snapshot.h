@@ -27,6 +27,8 @@
 #define RESTIC_TAG_BY_TOKEN "by-token"
 /* An admin has requested the backup. These displace neither a token's nor the scheduled ones. */
 #define RESTIC_TAG_MANUAL "manual"
+/* No label had set the schedule or the retention. Without such a label, only these are removed. */
+#define RESTIC_TAG_DEFAULT "default"
 /* Shoal has taken it because the volumes were replaced or changed. These displace no others either.
  */
 #define RESTIC_TAG_RENEWAL "renewal"
@@ -65,6 +67,7 @@ struct restic_snapshot {
 	uint32_t boot;     /* 0 if it and the uptime are unknown */
 	uint32_t uptime_s;
 	struct strs needs; /* of a state: the values of those tags */
+	bool by_default;   /* it has RESTIC_TAG_DEFAULT */
 	int64_t verified;  /* in the API: when it passed as its slot's last verified one, or 0 */
 };
 

@@ -61,6 +61,7 @@ struct volume_order {
 	char *command;       /* for `sh -c` in the slot's task, or NULL */
 	bool by_token;       /* the backup gets RESTIC_TAG_BY_TOKEN */
 	bool manual;         /* it gets RESTIC_TAG_MANUAL */
+	bool by_default;     /* it gets RESTIC_TAG_DEFAULT */
 	bool renews;         /* it gets RESTIC_TAG_RENEWAL */
 	uint64_t stack_life; /* for the backup's RESTIC_TAG_LIFE, or 0 */
 	char *snapshot;

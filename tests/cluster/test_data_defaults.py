@@ -52,6 +52,7 @@ def test_a_stack_without_labels_is_saved_once_restored_and_rebuilt(make_cluster,
     wait_for("the first backups", lambda: saved(swarm, "m1") == expected, LONG_S, show=lambda: slots(swarm, "m1"))
     taken = {row["Name"] for row in snapshots(swarm, "m1")}
     assert len(taken & expected) == 2, taken
+    assert len(json.loads(repository.restic("snapshots", "--no-lock", "--json", "--tag=default"))) >= 2
 
     uploads.write_text("mistakes")
     other = ({"shop_app.1", "shop_worker.1"} - taken).pop()

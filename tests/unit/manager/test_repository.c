@@ -260,6 +260,28 @@ static void backups_have_a_default_retention_unless_they_are_off(void **state)
 	assert_false(maintenance_retention(store_service(store, db), &keep));
 }
 
+static void the_default_retention_spares_snapshots_from_before_the_default_backups(void **state)
+{
+	struct restic_snapshot saved[] = {
+		TAKEN("older", "cluster", "h", ""), TAKEN("old", "cluster", "h", ""),
+		TAKEN("first", "cluster", "h", ""), TAKEN("second", "cluster", "h", ""),
+		TAKEN("third", "cluster", "h", ""), TAKEN(SNAPSHOT, "cluster", "h", "")};
+	CLEANUP(strs_done) struct strs due = {0}, forgotten = {0};
+	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
+
+	for (size_t i = 2; i < ARRAY_LEN(saved); i++)
+		saved[i].by_default = true;
+	label_remove(BACKUP_KEEP_LABEL);
+	label_remove(BACKUP_LABEL);
+	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
+	(void)maintenance_forget_due(store, NOW, &due);
+	forget_plan_init(&plan, store, &due, NOW);
+	forget_plan_apply(&plan, &(struct restic_snapshots){.v = saved, .n = ARRAY_LEN(saved)},
+			  &forgotten);
+	assert_int_equal(forgotten.n, 1);
+	assert_string_equal(forgotten.v[0], "first");
+}
+
 static void a_result_is_no_write_of_a_client_and_needs_its_repository(void **state)
 {
 	uint64_t digest = inventory_digest(store), version;
@@ -308,6 +330,7 @@ int main(void)
 		CASE(runs_that_are_dated_in_the_future_are_repeated_at_once),
 		CASE(retention_spares_other_series_and_the_latest_recorded_snapshot),
 		CASE(backups_have_a_default_retention_unless_they_are_off),
+		CASE(the_default_retention_spares_snapshots_from_before_the_default_backups),
 		CASE(a_result_is_no_write_of_a_client_and_needs_its_repository),
 		CASE(a_rebuild_holds_unplaced_slots_and_ignores_other_swarms),
 	};
