@@ -62,6 +62,13 @@ static bool task_mounts_path(const struct container_spec *spec, const struct con
 	return c->image_volumes.n >= LIMIT_TASK_IMAGE_VOLUMES;
 }
 
+/* Returns whether the service has several replicas, or had them until it was scaled to 0. */
+static bool service_is_tier(const struct service *svc)
+{
+	return service_has_replicas(&svc->spec) ||
+	       (!service_replicas(&svc->spec) && sticky_slot_find(svc->sticky, 2));
+}
+
 /*
  * Each replica has unnamed volumes of its own, which the service cannot depend on, so only those of
  * a single replica count as data. They still count after the service has been scaled up.
@@ -73,7 +80,7 @@ static void unnamed_learn(const struct service *svc, const struct task *t,
 	const struct container_status *c = status->container;
 
 	facts->unnamed |= task_has_unnamed(spec, c);
-	if (!service_has_replicas(&svc->spec) || label_is(&svc->spec.labels, STICKY_LABEL, "true"))
+	if (!service_is_tier(svc) || label_is(&svc->spec.labels, STICKY_LABEL, "true"))
 		STRS_EACH (path, &c->written_volumes)
 			if (t->desired != TASK_REMOVE || t->slot == 1)
 				written_add(svc, path, facts);

@@ -589,6 +589,32 @@ static void replicas_with_unnamed_volumes_come_together_for_their_first_data(voi
 		assert_string_equal(runs_on("web", slot), "n1");
 }
 
+static void scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data(void **state)
+{
+	for (uint64_t replicas = 1; replicas <= 2; replicas++) {
+		const char *name = replicas == 1 ? "mysql" : "web";
+		struct container_status written = WRITTEN("/data");
+		struct session_report one = {
+			.status = {.state = TASK_RUNNING, .container = &written}};
+		auto_free char *task = NULL;
+
+		start_on("n1", plain(name, replicas, NULL));
+		container_report(name, 1, TASK_RUNNING,
+				 (struct container_status){.image_volumes = PATHS("/data")});
+		one.task = task = xstrdup(task_in(c, named(name)->o.id, 1)->o.id);
+		one.status.timestamp = store_task(c->store, task)->status.timestamp + 1;
+		service_scale(c, named(name)->o.id, 0);
+		(void)controllers_settle(c);
+		assert_ok(ask((struct control_request){.op = CONTROL_TASK_STATUS,
+						       .id = TEXT("n1"),
+						       .reports = {&one, 1}}),
+			  &last);
+		work();
+		assert_int_equal(service_sticky_mode(named(name)),
+				 replicas == 1 ? STICKY_ALWAYS : STICKY_PREFER);
+	}
+}
+
 static void an_image_without_the_volume_ends_the_wait(void **state)
 {
 	start_on("n2", plain("app", 1, NULL));
@@ -737,6 +763,7 @@ int main(void)
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
 		SWARM_TEST(unnamed_volumes_without_data_outlast_an_update_but_not_their_node),
 		SWARM_TEST(replicas_with_unnamed_volumes_come_together_for_their_first_data),
+		SWARM_TEST(scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
