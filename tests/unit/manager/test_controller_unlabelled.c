@@ -625,6 +625,20 @@ static void an_image_without_the_volume_ends_the_wait(void **state)
 	assert_string_not_equal(runs_on("app", 1), "");
 }
 
+static void a_move_takes_an_unnamed_volume_along(void **state)
+{
+	auto_free char *name = unnamed_volume_name("mysql", 1, "/var/lib/mysql");
+
+	start_on("n2", plain("mysql", 1, NULL));
+	container_report("mysql", 1, TASK_RUNNING, WRITTEN("/var/lib/mysql"));
+	REPORT("n2", name);
+	assert_ok(request_for("mysql", CONTROL_SLOT_MOVE, "n3"), &last);
+	assert_non_null(strmap_get(&data_of("mysql")->volumes, name));
+	time_pass(SECOND);
+	REPORT("n3", name);
+	assert_string_equal(runs_on("mysql", 1), "n3");
+}
+
 static void a_one_off_job_runs_on_the_unnamed_volumes_of_its_service(void **state)
 {
 	struct control_request run = {.op = CONTROL_SERVICE_RUN, .id = TEXT("mysql")};
@@ -765,6 +779,7 @@ int main(void)
 		SWARM_TEST(replicas_with_unnamed_volumes_come_together_for_their_first_data),
 		SWARM_TEST(scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
+		SWARM_TEST(a_move_takes_an_unnamed_volume_along),
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
