@@ -51,6 +51,10 @@ add_test(NAME sim/operator-sees-no-final-copy-with-faults
 	COMMAND shoal-sim-operator --seeds 1..400 --data --fault no-final-copy --expect no-last-copy)
 set_tests_properties(sim/operator-sees-no-final-copy-with-faults PROPERTIES TIMEOUT 600 LABELS slow)
 
+add_test(NAME sim/operator-sees-any-volume-stop-first COMMAND shoal-sim-operator
+	--seeds 1..400 --fault any-volume-binds --expect stopped-first)
+set_tests_properties(sim/operator-sees-any-volume-stop-first PROPERTIES TIMEOUT 600 LABELS slow)
+
 # Inject known bugs, and check that the named check detects each.
 foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previous:rollback-target
 		all-judged:wrong-undo updates-unrecorded:rollback-target:--follow
@@ -86,7 +90,10 @@ foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previ
 		binds-ignored:unfit-target:--life
 		copy-abandoned:no-recovery:--life
 		impact-early:impact:--impact:--data impact-fresh:impact:--impact:--data
-		pause-falls-back:old-release:--life)
+		pause-falls-back:old-release:--life
+		label-required:lost-write:--life jobs-unbound:split-volume:--life
+		readers-unbound:wrong-read:--life defaults-ignored:unprotected:--life
+		writes-unreported:wrong-copy any-volume-binds:stateless-wait)
 	string(REPLACE ":" ";" pair ${pair})
 	list(POP_FRONT pair flaw check)
 	add_test(NAME sim/operator-sees-${flaw}

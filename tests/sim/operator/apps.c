@@ -123,6 +123,16 @@ static void seconds_label_set(struct strmap *labels, const char *name, unsigned 
 	strmap_set(labels, name, text);
 }
 
+/* No history has a label that asks for less than the swarm's setting. */
+enum standby_kind standby_of(const struct strmap *labels)
+{
+	enum standby_kind own = strmap_get(labels, STANDBY_LABEL) ? STANDBY_MANUAL : STANDBY_NONE;
+
+	if (label_is(labels, STANDBY_FAILOVER_LABEL, "auto"))
+		return STANDBY_AUTOMATIC;
+	return MAX_OF(own, history.standby);
+}
+
 void standby_labels_set(const struct app *a, struct strmap *labels)
 {
 	strmap_remove(labels, STANDBY_LABEL);
@@ -157,7 +167,7 @@ static void labels_fill(const struct app *a, struct strmap *labels)
 		strmap_set(labels, CANARY_WEIGHT_LABEL, "10");
 	if (a->canary_auto)
 		seconds_label_set(labels, CANARY_AUTO_LABEL, CANARY_AUTO_S);
-	if (a->sticky)
+	if (a->sticky && a->has_label)
 		strmap_set(labels, STICKY_LABEL, "true");
 	if (a->backs_up)
 		strmap_set(labels, BACKUP_LABEL, "* * * * *");
@@ -194,13 +204,14 @@ void files_mount_add(struct container_spec *c)
 					       .target = xstrdup("/files")};
 }
 
-/* A database that is not sticky is constrained to one host instead. */
+/* Unless the operator relies on sticky placement, the database is constrained to one host. */
 static void database_fill(const struct app *a, struct task_spec *task)
 {
-	*LIST_ADD(&task->container->mounts) =
-		(struct mount){.type = xstrdup("volume"),
-			       .source = xstrdup(volume_names[VOLUME_DATA]),
-			       .target = xstrdup("/data")};
+	if (app_has_named_data(a))
+		*LIST_ADD(&task->container->mounts) =
+			(struct mount){.type = xstrdup("volume"),
+				       .source = xstrdup(volume_names[VOLUME_DATA]),
+				       .target = xstrdup("/data")};
 	if (backups.mounts_files)
 		files_mount_add(task->container);
 	if (a->sticky)
@@ -248,6 +259,22 @@ void app_spec(const struct app *a, struct service_spec *ret)
 
 /* ---- Choosing the apps ---- */
 
+void image_volume_choose(struct app *a)
+{
+	if (chance(60))
+		a->image_volume = (enum image_volume)random_in(
+			IMAGE_VOLUME_TEMPORARY,
+			a->replicas > 1 ? IMAGE_VOLUME_SESSIONS : IMAGE_VOLUME_UNCHANGED);
+}
+
+void swarm_standby_choose(struct app *db)
+{
+	if (db->standby == STANDBY_NONE || (app_has_named_data(db) && chance(30)))
+		return;
+	swarm_standby_set(db->standby, STANDBY_S);
+	db->standby = STANDBY_NONE;
+}
+
 static struct app *app_add(enum role role, uint64_t replicas)
 {
 	static const char *const names[] = {"db",      "migrate", "api", "web",
@@ -259,12 +286,15 @@ static struct app *app_add(enum role role, uint64_t replicas)
 			  .replicas = replicas,
 			  .parallelism = replicas > 2 && chance(25) ? 2 : 1,
 			  .starts_first = chance(40),
+			  .has_label = chance(LABELLED_PERCENT),
 			  .delay_s = chance(20) ? 3 : 0,
 			  .has_deadline = role != APP_MIGRATE && role != APP_CRON && chance(20),
 			  .failure_action = chance(50) ? "pause" : "rollback"};
 	(void)snprintf(a->name, sizeof a->name, "%s%s", history.is_stack ? STACK "_" : "",
 		       names[role]);
 	a->in_file = release_new(a, WORKS);
+	if (app_is_stateless(a))
+		image_volume_choose(a);
 	return a;
 }
 
@@ -298,6 +328,8 @@ static void database_choose(void)
 
 	db->sticky = chance(80);
 	db->starts_first &= db->sticky;
+	if (db->sticky && chance(UNNAMED_PERCENT))
+		volume_unname(db, VOLUME_DATA);
 	if (db->sticky && chance(20))
 		app_add(APP_AVOIDER, 2)->starts_first = false;
 }
@@ -308,8 +340,11 @@ static void protection_choose(void)
 
 	db->sticky = true;
 	db->starts_first = false;
-	db->backs_up = chance(60);
+	if (!backups.active && chance(UNNAMED_PERCENT))
+		volume_unname(db, VOLUME_DATA);
+	db->backs_up = app_has_named_data(db) && chance(35);
 	db->standby = chance(50) ? STANDBY_AUTOMATIC : chance(60) ? STANDBY_MANUAL : STANDBY_NONE;
+	swarm_standby_choose(db);
 	if (backups.active)
 		backups_choose(db);
 }
@@ -359,6 +394,8 @@ static void app_trace(const struct app *a)
 		if (strncmp(spec.labels.v[i].key, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0)
 			(void)buf_addf(&text, " %s=%s", spec.labels.v[i].key + strlen("shoal."),
 				       spec.labels.v[i].value);
+	if (a->image_volume)
+		(void)buf_addf(&text, " VOLUME of kind %d", a->image_volume);
 	trace("%s:%s", a->name, str_or_empty(text.p));
 	table_done(&service_spec_table, &spec);
 }

@@ -32,6 +32,8 @@ static const struct {
 	[CHECK_IGNORED_FAILURE] = {"ignored-failure", 3},
 	[CHECK_UNWANTED_RUN] = {"unwanted-run", 3},
 	[CHECK_NOT_REPLACED] = {"not-replaced", 3},
+	[CHECK_STATELESS_WAIT] = {"stateless-wait", 4},
+	[CHECK_STOPPED_FIRST] = {"stopped-first", 4},
 	[CHECK_BUDGET] = {"budget", 4},
 	[CHECK_UNPREPARED] = {"unprepared", 4},
 	[CHECK_FALSE_FAILURE] = {"false-failure", 4},
@@ -57,7 +59,7 @@ static const struct {
 	[CHECK_EARLY_EXPIRY] = {"early-expiry", 0},
 	[CHECK_LATE_EXPIRY] = {"late-expiry", 0},
 	[CHECK_SPLIT_VOLUME] = {"split-volume", 0},
-	[CHECK_SILENT_SPLIT] = {"silent-split", 0},
+	[CHECK_WRONG_READ] = {"wrong-read", 0},
 	[CHECK_NOT_RUNNING] = {"not-running", 0},
 	[CHECK_NOT_MOVED] = {"not-moved", 0},
 	[CHECK_UNPROTECTED] = {"unprotected", 0},
@@ -230,11 +232,17 @@ static void stop_check(const struct store *s, struct app *a, const struct task *
 			   "parallelism of %u",
 			   a->name, (unsigned)stopped->slot, stopped->o.id, (unsigned)ready,
 			   (unsigned)replicas, (unsigned)a->parallelism);
-	if (!prepared && stopped->desired != TASK_REMOVE && !host_find(stopped->node)->drained_at)
+	if (stopped->desired == TASK_REMOVE || host_find(stopped->node)->drained_at)
+		return;
+	if (!prepared)
 		check_fail(
 			CHECK_UNPREPARED,
 			"the ready task %s.%u.%.4s is stopped before its successor has its image",
 			a->name, (unsigned)stopped->slot, stopped->o.id);
+	if (a->starts_first && app_is_stateless(a))
+		check_fail(CHECK_STOPPED_FIRST,
+			   "the ready task %s.%u.%.4s is stopped first, although it has no data",
+			   a->name, (unsigned)stopped->slot, stopped->o.id);
 }
 
 void task_trace(const struct store *s, const char *service, const struct task *old,

@@ -191,14 +191,15 @@ void data_trace(const struct slot_data *d)
 	char text[sizeof last];
 
 	(void)snprintf(text, sizeof text,
-		       "of %s on %s; %s to %s %s %s; standby %s%s, lease %s%s; %zu cleanups",
+		       "of %s on %s; %s to %s %s %s; standby %s%s, lease %s%s %s; %zu cleanups",
 		       d->service_name, host_name(d->node),
 		       op ? operation_kind_names[op->kind] : "nothing",
 		       host_name(op ? op->to : NULL), op ? operation_phase_names[op->phase] : "",
 		       op ? str_or_empty(op->error) : "", host_name(s ? s->node : NULL),
 		       s && s->taken ? " complete" : "",
 		       writer_lease_state_names[s ? s->lease.state : WRITER_LEASE_NONE],
-		       s && s->lease.lapsed ? " and lapsed" : "", d->cleanups.n);
+		       s && s->lease.lapsed ? " and lapsed" : "",
+		       s ? str_or_empty(s->lease.error) : "", d->cleanups.n);
 	if (strcmp(text, last) != 0)
 		trace("  data %s", text);
 	memcpy(last, text, sizeof last);
@@ -283,6 +284,7 @@ static const char *data_unsettled(const struct store *s)
 	const struct strmap *labels = &service->spec.labels;
 	const struct slot_data *d = data_shown(s);
 	const struct slot_standby *standby = d ? d->standby : NULL;
+	enum standby_kind kind = standby_of(labels);
 	size_t copies = 0;
 
 	/* The service has no replica, and its slot was released or has nothing to protect. */
@@ -290,14 +292,18 @@ static const char *data_unsettled(const struct store *s)
 		return NULL;
 	if (slot_operation_of(d) || (d && d->cleanups.n))
 		return "an operation or a cleanup remains";
-	if (!strmap_get(labels, "shoal.standby") != !(standby && standby->taken))
-		return "the standby does not follow the label";
-	if (!strmap_get(labels, "shoal.standby.failover") !=
-	    !(standby && standby->lease.state == WRITER_LEASE_HELD && !standby->lease.lapsed))
-		return "the lease does not follow the label";
+	if ((kind != STANDBY_NONE) != (standby && standby->taken))
+		return "the standby does not follow the settings";
+	if ((kind == STANDBY_AUTOMATIC) !=
+	    (standby && standby->lease.state == WRITER_LEASE_HELD && !standby->lease.lapsed))
+		return "the lease does not follow the settings";
 	if (strmap_get(labels, "shoal.backup") && app_wanted(s, service) &&
 	    !(d && d->backup && d->backup->snapshot && !d->backup->error))
 		return "no backup has succeeded";
+	/* A default backup that has failed is tried again only after several minutes. */
+	if (app_wanted(s, service) &&
+	    !(d && d->backup && (d->backup->snapshot || d->backup->error)))
+		return "no default backup has been taken";
 	EACH_HOST (h) {
 		if (h != owner && h->volumes[VOLUME_DATA].exists && !abandoned[h->node.place])
 			return "a former host has not renamed its volume";

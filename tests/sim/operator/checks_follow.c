@@ -31,15 +31,16 @@ static const char *tag_objection(const struct store *s, const struct service *ol
 				 const struct release *r)
 {
 	const struct stack_record *stack = (const void *)store_get(s, KIND_STACK, STACK);
+	bool held = r->migration && old->gate && old->gate->waits;
 
 	if (!label_is(&old->spec.labels, IMAGE_FOLLOW_LABEL, "update"))
 		return "the label does not ask for it";
 	if (r == following.held)
 		return "it undoes a rollback";
-	if (old->deployment->state < DEPLOYMENT_SUCCEEDED ||
-	    update_is_in_progress(old->update_status))
+	if (!held && (old->deployment->state < DEPLOYMENT_SUCCEEDED ||
+		      update_is_in_progress(old->update_status)))
 		return "the previous update is running or has canaries";
-	if (r->migration && !r->migration->good)
+	if (!held && r->migration && !r->migration->good)
 		return "its migration has not completed";
 	if (stack && stack->guard)
 		return "the stack may still be rolled back";
@@ -52,10 +53,11 @@ static const char *tag_objection(const struct store *s, const struct service *ol
 }
 
 static void tag_deployment_check(const struct store *s, const struct service *old,
-				 const struct release *r)
+				 struct release *r)
 {
 	const char *why = tag_objection(s, old, r);
 
+	r->needs = r->migration; /* an update that is held must stay so until that has completed */
 	if (following.had[r->number])
 		check_fail(r->good ? CHECK_DEPLOYED_TWICE : CHECK_RETRIED,
 			   "the tag's [%s] is deployed again", release_name(r));

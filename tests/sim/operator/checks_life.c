@@ -14,7 +14,10 @@
 #include "sim/operator/life.h"
 
 #define REPORT_US (75 * SECOND) /* for a condition to be listed as a problem */
-#define SCAN_S 5                /* between two requests for the problems */
+#define FOLLOW_US (15 * SECOND) /* for the report to leave a copy that is no longer current */
+#define REPLACE_US \
+	(10 * SECOND) /* for the web server to replace the tasks of a host that is down */
+#define SCAN_S 5      /* between two requests for the problems */
 
 static unsigned acknowledged[VOLUMES];
 /* What each writer has left at its clean stop, until it starts again. */
@@ -68,9 +71,23 @@ const struct sim_container *life_container(const struct app *a, const struct hos
 	return NULL;
 }
 
+bool life_job_is_active(const struct app *a)
+{
+	const struct service *s = life_service(a);
+	const struct task *t;
+	struct store_walk w;
+
+	store_walk_service_tasks(&w, leader_store(), s ? s->o.id : "");
+	while ((t = store_walk_next(&w)))
+		if (task_is_live(t))
+			return true;
+	return false;
+}
+
 bool host_fits(const struct host *h)
 {
-	unsigned cpus = life.reserves ? DB_CPUS + life.has_worker * WORKER_CPUS : 0;
+	uint64_t workers = life.has_worker ? history.apps[APP_WORKER].replicas : 0;
+	uint64_t cpus = life.reserves ? DB_CPUS + workers * WORKER_CPUS : 0;
 
 	return !h->drained_at && !site_of(h)->paused && !(life.has_bind && h->lacks_bind_source) &&
 	       (h != life.hog || cpus + life.hog_cpus <= HOST_CPUS);
@@ -119,7 +136,7 @@ static void write_check(const struct sim_container *c, enum volume_index v)
 
 void life_write(const struct sim_container *c)
 {
-	if (!app_writes(c->release->app))
+	if (!app_writes(c->release->app) && !app_is_job(c->release->app))
 		return;
 	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		bool counts = !(c->superseded & 1u << v);
@@ -134,16 +151,27 @@ void life_write(const struct sim_container *c)
 	}
 }
 
+/* Returns whether the container reads another copy of the shared volume than the current one. */
+static bool reads_wrong_copy(const struct sim_container *c)
+{
+	return c->read_only && c->host->connected &&
+	       c->host->volumes[VOLUME_DATA].data != acknowledged[VOLUME_DATA];
+}
+
 void check_life_start(const struct sim_container *c)
 {
 	const struct release *r = c->release;
-	const struct sim_container *other = life_container(r->app, c->host);
 
-	if (!app_writes(r->app))
-		return;
-	if (other)
-		check_fail(CHECK_TWO_WRITERS, "%s starts while task %.4s of %s still writes there",
-			   container_name(c), other->task, other->service);
+	if (reads_wrong_copy(c))
+		check_fail(CHECK_WRONG_READ, "%s starts on write %u, but %u was acknowledged",
+			   container_name(c), c->host->volumes[VOLUME_DATA].data,
+			   acknowledged[VOLUME_DATA]);
+	for (const struct sim_container *other = c->host->containers; other; other = other->next)
+		if (app_writes(r->app) && other->running && other->release->app == r->app &&
+		    (other->slot == c->slot || !str_same(other->service, c->service)))
+			check_fail(CHECK_TWO_WRITERS,
+				   "%s starts while task %.4s of %s still writes there",
+				   container_name(c), other->task, other->service);
 	if (r->app->role == APP_DB && life.converted && r->number < life.converted->number)
 		check_fail(CHECK_OLD_RELEASE, "%s starts on the files that [%s] has converted",
 			   container_name(c), release_name(life.converted));
@@ -194,7 +222,7 @@ static void beginning_check(const struct store *s, const struct slot_operation *
 
 	follows_loss = life.lost && host_find(op->from) == life.lost;
 	if (op->automatic && host_find(op->to)->lacks_bind_source && db && !life.ran_pipeline &&
-	    *db->spec.mode.replicated->replicas && strmap_get(&db->spec.labels, STANDBY_LABEL))
+	    *db->spec.mode.replicated->replicas && standby_of(&db->spec.labels))
 		check_fail(CHECK_UNFIT_TARGET,
 			   "an automatic failover goes to %s, which lacks the bind source",
 			   host_find(op->to)->node.name);
@@ -203,7 +231,7 @@ static void beginning_check(const struct store *s, const struct slot_operation *
 static unsigned restored_contents(const struct slot_operation *op, enum volume_index v)
 {
 	auto_free char *kept =
-		op->source ? xasprintf("%s%s", volume_names[v], strchr(op->source, '.')) : NULL;
+		op->source ? xasprintf("%s%s", volume_names[v], strrchr(op->source, '.')) : NULL;
 
 	return kept ? kept_contents(host_find(op->to), kept) : snapshot_contents(op->snapshot, v);
 }
@@ -217,12 +245,15 @@ static void recovery_check(const struct slot_data *d, const struct slot_operatio
 	slot_operation_volumes(d, &installed);
 	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		unsigned data = to->volumes[v].data;
+		bool is_installed = volumes_named(&installed) & 1u << v;
 
-		if (!(volumes_named(&installed) & 1u << v))
+		/* A volume that its host had no time to report is lost with the latest writes. */
+		if (!is_installed &&
+		    (from != life.lost || !(host_volumes(from) & ~from->reported & 1u << v)))
 			continue;
-		if (op->kind == OPERATION_FAILOVER)
+		if (is_installed && op->kind == OPERATION_FAILOVER)
 			failover_check(op, v, data);
-		else if (data != restored_contents(op, v))
+		else if (is_installed && data != restored_contents(op, v))
 			check_fail(CHECK_WRONG_COPY, "the restore installs write %u of %s", data,
 				   volume_names[v]);
 		acknowledged[v] = data;
@@ -244,12 +275,11 @@ static void protection_add(struct protection *p, const struct service *s)
 
 	p->has_writer |= app_writes(release_of(&s->spec.task)->app);
 	p->backs_up |= strmap_get(labels, BACKUP_LABEL) != NULL;
-	if (keep)
-		p->keep = MAX_OF(p->keep, (unsigned)strtoul(keep, NULL, 10));
-	if (label_is(labels, STANDBY_FAILOVER_LABEL, "auto"))
-		p->standby = STANDBY_AUTOMATIC;
-	else if (strmap_get(labels, STANDBY_LABEL) && p->standby == STANDBY_NONE)
-		p->standby = STANDBY_MANUAL;
+	if (keep) /* a rollback may have combined it with the default, as "last=N,daily=M" */
+		p->keep = MAX_OF(p->keep,
+				 (unsigned)strtoul(keep + strcspn(keep, "0123456789"), NULL, 10));
+	if (app_writes(release_of(&s->spec.task)->app))
+		p->standby = MAX_OF(p->standby, standby_of(labels));
 }
 
 struct protection volume_protection(void)
@@ -329,14 +359,52 @@ static bool is_silent(struct condition *c, bool holds, const char *code, const c
 	return history.sim.now > c->since + REPORT_US && is_calm_for(REPORT_US);
 }
 
+/* ---- Conditions that must not last ---- */
+
+/* Returns whether the condition has held for `us` under one leader. */
+static bool has_held(uint64_t *since, bool holds, uint64_t us)
+{
+	*since = !holds ? 0 : *since ? *since : history.sim.now;
+	return holds && history.sim.now > MAX_OF(*since, history.leading_since) + us;
+}
+
+static void report_check(void)
+{
+	static uint64_t since;
+	const struct sim_container *apart = NULL;
+
+	EACH_CONTAINER (c)
+		if (c->running && !c->stopping && reads_wrong_copy(c))
+			apart = c;
+	if (has_held(&since, apart, FOLLOW_US))
+		check_fail(CHECK_WRONG_READ, "%s keeps reading another copy of the volume",
+			   container_name(apart));
+}
+
+static void web_check(void)
+{
+	static uint64_t since;
+	const struct app *web = &history.apps[APP_WEB];
+	bool is_down =
+		life.lost && store_node(leader_store(), life.lost->id)->status.state == NODE_DOWN;
+	unsigned running = 0;
+
+	EACH_CONTAINER (c)
+		running += c->running && c->release->app == web && c->host != life.lost;
+	if (has_held(&since, is_down && life_service(web) && running < web->replicas, REPLACE_US))
+		check_fail(CHECK_STATELESS_WAIT,
+			   "%s has no data, but is not replaced while %s is down", web->name,
+			   life.lost->node.name);
+}
+
 void check_life_state(void)
 {
-	static struct condition standby_unfit, report_apart;
-	const struct app *report = &history.apps[APP_REPORT];
-	const struct sim_container *reader = life_container(report, NULL);
+	static struct condition standby_unfit;
 	const struct sim_container *db = life_container(&history.apps[APP_DB], NULL);
 	const struct host *standby = life_standby();
 
+	report_check();
+	web_check();
 	if (history.sim.now / SECOND % SCAN_S)
 		return;
 	if (is_silent(&standby_unfit, db && standby && !host_fits(standby), "standby", ""))
@@ -345,8 +413,4 @@ void check_life_state(void)
 			"the tasks could not run on the standby's node, which %s, and no problem "
 			"says so",
 			standby == life.hog ? "is full" : "is inactive or lacks the bind source");
-	if (is_silent(&report_apart, db && reader && reader->host != db->host, "", report->name))
-		check_fail(CHECK_SILENT_SPLIT,
-			   "%s runs on another copy of the volume, and no problem says so",
-			   report->name);
 }

@@ -383,8 +383,8 @@ void check_container_failure(const struct sim_container *c)
 	if (app_is_job(a) || c->one_off || c->release != a->shown || c->release == a->good)
 		return;
 
-	a->canary_crashed |=
-		!c->sick && c->host->worker && !c->host->cut && (!t || t->desired <= TASK_RUNNING);
+	a->canary_crashed |= !c->sick && c->host->worker && !c->host->cut &&
+			     (!t || (t->desired <= TASK_RUNNING && task_is_canary(t)));
 	if (c->release->behaviour == CRASHES_LATE) {
 		late_crash_check(s, a, t, c);
 		return;

@@ -154,9 +154,10 @@ static bool others_are_as_in_target(void)
 static void target_check(struct app *a)
 {
 	const struct release *expected = history.stack_back[a->role];
+	bool spared = stack.automatic && !stack_has_changed(a) && a->shown == stack.undone[a->role];
 
-	if (a->shown->was_serving ||
-	    (stack.automatic && !stack_has_changed(a) && a->shown == stack.undone[a->role]))
+	a->shown->was_spared |= spared && app_is_job(a);
+	if (spared || a->shown->was_serving || a->shown->was_spared)
 		return;
 	if (stack.automatic && expected && !others_are_as_in_target())
 		expected = stack.good_before[a->role];

@@ -3,7 +3,9 @@
  */
 #include <string.h>
 
+#include "base/str.h"
 #include "manager/problems/scan.h"
+#include "model/problem/reason.h"
 #include "model/value/labels.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/life.h"
@@ -13,7 +15,8 @@
 #define REPORT_US (75 * SECOND)  /* for a condition to be listed as a problem */
 #define SKIP_US (135 * SECOND)   /* for which a job has run when it has skipped two runs */
 #define DRAIN_US (400 * SECOND)  /* for a drained host to lose a container */
-#define SCAN_S 5                 /* between two requests for the problems */
+#define STOP_US (2 * SECOND) /* for a task without data to stop, and for its node to report it */
+#define SCAN_S 5             /* between two requests for the problems */
 
 static bool has_lasted(uint64_t since, uint64_t us)
 {
@@ -147,6 +150,37 @@ static void server_check(const struct store *s, const struct service *service, s
 			   a->name, replicas);
 }
 
+/* Returns a task that `service ps` shows as waiting for one node or for data, or NULL. */
+static const struct task *waiting_find(const struct store *s, const struct service *service)
+{
+	static const char *const reasons[] = {REASON_STICKY_NODE, REASON_STICKY_DATA,
+					      REASON_DATA_TRANSFER, REASON_VOLUME_IN_USE, NULL};
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, service->o.id); (t = store_walk_next(&w));)
+		if (task_is_live(t) && t->status.reason && str_is_one_of(t->status.reason, reasons))
+			return t;
+	return NULL;
+}
+
+/* This also counts during faults. Until a silent host is marked as down, its task may be stopping.
+ */
+static void stateless_check(const struct store *s, struct app *a)
+{
+	const struct service *service = (const void *)store_named(s, KIND_SERVICE, a->name);
+	const struct task *t = service ? waiting_find(s, service) : NULL;
+	bool in_doubt = false;
+
+	EACH_HOST (h)
+		in_doubt |= t && !h->connected && store_node(s, h->id)->status.state != NODE_DOWN;
+	condition_note(&a->waits_since, t && !in_doubt);
+	if (a->waits_since &&
+	    history.sim.now > MAX_OF(a->waits_since, history.leading_since) + STOP_US)
+		check_fail(CHECK_STATELESS_WAIT, "%s has no data, but is %s", a->name,
+			   str_or_empty(t->status.err));
+}
+
 static bool runs_each_minute(const struct service *s)
 {
 	return strcmp(str_or_empty(strmap_get(&s->spec.labels, SCHEDULE_LABEL)), "* * * * *") ==
@@ -193,6 +227,9 @@ void check_state(void)
 		check_data_state(s);
 	if (backups.active)
 		check_backups_state(s);
+	for (struct app *a = history.apps; a < history.apps + APPS; a++)
+		if (app_is_stateless(a))
+			stateless_check(s, a);
 	EACH_APP (a) {
 		const struct service *service = app_service(s, a);
 

@@ -529,7 +529,7 @@ bool follow_command(enum control_op op)
 	return true;
 }
 
-/* ---- Nodes and quotas ---- */
+/* ---- Nodes, quotas and the swarm ---- */
 
 static bool availability_set(struct host *h, enum node_availability availability,
 			     enum drain_order order)
@@ -591,4 +591,29 @@ bool quota_set(int64_t tasks)
 		       .op = CONTROL_QUOTA_SET,
 		       .id = name,
 		       .quota = &(struct quota_spec){.tasks = &tasks}}) == 0;
+}
+
+void swarm_standby_set(enum standby_kind kind, unsigned interval_s)
+{
+	struct standby_defaults standby = {.interval = kind ? interval_s * NS_PER_SEC : 0,
+					   .automatic = kind == STANDBY_AUTOMATIC};
+	struct cluster_spec spec;
+	int rc;
+
+	command_begin("swarm update --standby %us --standby-failover %s", kind ? interval_s : 0,
+		      standby.automatic ? "auto" : "manual");
+	do {
+		const struct cluster *cluster = store_cluster(leader_await());
+
+		table_copy(&cluster_spec_table, &spec, &cluster->spec);
+		table_free(&standby_defaults_table, spec.standby);
+		spec.standby = table_dup(&standby_defaults_table, &standby);
+		rc = command_send(&(struct control_request){.op = CONTROL_CLUSTER_UPDATE,
+							    .version = cluster->o.version.index,
+							    .cluster = &spec});
+		table_done(&cluster_spec_table, &spec);
+	} while (rc == -ESTALE);
+	if (rc < 0)
+		check_command_refused();
+	history.standby = kind;
 }

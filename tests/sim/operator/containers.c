@@ -3,13 +3,18 @@
  *
  * They belong to the host and outlive its daemon. A container behaves as its release says. A
  * download that is cancelled starts again from the beginning.
+ *
+ * A container gets its slot's unnamed volume when it starts. As in agent/worker/task_volumes.c, its
+ * node finds earlier data in that volume at once, and new data at the next poll or the exit.
  */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
 
+#include "base/limits/swarm/worker.h"
 #include "base/str.h"
+#include "model/service/service_data.h"
 #include "sim/operator/follow.h"
 #include "sim/operator/flaws.h"
 #include "sim/operator/life.h"
@@ -27,7 +32,7 @@ struct op {
 	struct release *release;
 	uint64_t slot, downloaded_us;
 	unsigned mounts, needs; /* sets of volumes; it must not create the latter */
-	bool one_off, lacks_bind_source, needs_port;
+	bool one_off, read_only, lacks_bind_source, needs_port, keeps_unnamed, needs_unnamed;
 	struct sim_event *event;
 	runner_done done;
 	void *done_arg;
@@ -58,12 +63,28 @@ static bool port_is_missing(const struct sim_container *c)
 	return c->needs_port && c->release->behaviour == WRONG_PORT;
 }
 
+/* Returns the paths of the app's VOLUMEs, or NULL. */
+static const struct strs *image_volumes_of(const struct app *a)
+{
+	static const char *const texts[] = {[IMAGE_VOLUME_DATA] = "/var/lib/db",
+					    [IMAGE_VOLUME_TEMPORARY] = "/var/cache/web",
+					    [IMAGE_VOLUME_UNCHANGED] = "/var/www",
+					    [IMAGE_VOLUME_SESSIONS] = "/app/sessions"};
+	static struct strs paths[ARRAY_LEN(texts)];
+
+	if (a->image_volume && !paths[a->image_volume].n)
+		strs_add(&paths[a->image_volume], texts[a->image_volume]);
+	return a->image_volume ? &paths[a->image_volume] : NULL;
+}
+
 static struct runner_state state_of(const struct sim_container *c)
 {
+	const struct strs *paths;
 	bool probed;
 
 	if (!c)
 		return (struct runner_state){0};
+	paths = image_volumes_of(c->release->app);
 	probed = c->running && !app_is_job(c->release->app) && !c->one_off;
 	return (struct runner_state){
 		.exists = true,
@@ -76,6 +97,9 @@ static struct runner_state state_of(const struct sim_container *c)
 		.unready = probed && c->was_ready && !c->ready,
 		.container = c->id,
 		.local_volumes = true,
+		.image_volumes = paths,
+		.written_volumes =
+			c->found_written && flaw != FLAW_WRITES_UNREPORTED ? paths : NULL,
 		.pid = c->running,
 		.exit_code = c->exit_code,
 		.finished_ns = c->finished_ns};
@@ -83,7 +107,23 @@ static struct runner_state state_of(const struct sim_container *c)
 
 /* ---- Mounts ---- */
 
-const char *const volume_names[VOLUMES] = {"data", "files"};
+const char *volume_names[VOLUMES] = {"data", "files"};
+
+void volume_unname(struct app *db, enum volume_index v)
+{
+	db->image_volume = IMAGE_VOLUME_DATA;
+	history.unnamed = v;
+	volume_names[v] = unnamed_volume_name(db->name, 1, image_volumes_of(db)->v[0]);
+	trace("%s keeps data in the unnamed volume %s", db->name, volume_names[v]);
+}
+
+/* Returns whether a check of the container's unnamed volume would find data after its start. */
+static bool unnamed_is_written(const struct sim_container *c)
+{
+	enum image_volume kind = c->release->app->image_volume;
+
+	return c->keeps_unnamed && (kind == IMAGE_VOLUME_DATA || kind == IMAGE_VOLUME_SESSIONS);
+}
 
 unsigned host_volumes(const struct host *h)
 {
@@ -111,17 +151,17 @@ bool volumes_are_used(const struct host *h, unsigned set)
 	return false;
 }
 
-static bool spec_mounts(const struct task_spec *spec, const char *source)
+static const struct mount *mount_find(const struct task_spec *spec, const char *source)
 {
 	LIST_EACH (m, &spec->container->mounts)
 		if (str_same(m->source, source))
-			return true;
-	return false;
+			return m;
+	return NULL;
 }
 
 bool bind_source_is_missing(const struct host *h, const struct task_spec *spec)
 {
-	return h->lacks_bind_source && spec_mounts(spec, BIND_SOURCE);
+	return h->lacks_bind_source && mount_find(spec, BIND_SOURCE);
 }
 
 /* ---- What a container does by itself ---- */
@@ -132,6 +172,17 @@ static void container_notify(const struct sim_container *c)
 
 	if (c->host->changed)
 		c->host->changed(c->host->changed_arg, c->task, &state);
+}
+
+void containers_tick(void)
+{
+	EACH_CONTAINER (c) {
+		if (!c->running || c->found_written || !unnamed_is_written(c) || !c->host->worker ||
+		    history.sim.now < c->started_at + LIMIT_UNNAMED_POLL_MS * SIM_MS)
+			continue;
+		c->found_written = true;
+		container_notify(c);
+	}
 }
 
 static void container_after(struct sim_container *c, uint64_t us, void (*fire)(void *arg))
@@ -155,6 +206,7 @@ void container_exit(struct sim_container *c, int exit_code)
 		c->host->progress_at = history.sim.now;
 	shim_exit(c);
 	c->running = c->ready = c->stopping = c->sick = false;
+	c->found_written = unnamed_is_written(c);
 	c->exit_code = exit_code;
 	c->finished_ns = wall_ns();
 	container_notify(c);
@@ -177,7 +229,10 @@ static void on_exit_due(void *arg)
 	struct sim_container *c = arg;
 
 	c->event = NULL;
-	container_exit(c, c->stopping ? STOPPED : c->exits);
+	if (app_is_job(c->release->app) && !c->stopping && container_is_frozen(c))
+		container_after(c, SHIM_RETRY_US, on_exit_due);
+	else
+		container_exit(c, c->stopping ? STOPPED : c->exits);
 }
 
 static void on_late_crash_due(void *arg)
@@ -230,7 +285,7 @@ static void container_start(struct sim_container *c)
 	else if (behaviour == CRASHES_LATE) /* so that its update lasts */
 		container_after(c, random_in(3 * SECOND, 8 * SECOND), on_ready_due);
 	else if (app_is_job(c->release->app) &&
-		 following.kind) /* long enough to meet the next commit */
+		 (following.kind || life.active)) /* long enough to meet the next step */
 		container_after(c, random_in(SECOND, 15 * SECOND), on_exit_due);
 	else if (app_is_job(c->release->app) || c->one_off || (c->exits && c->release->number % 2))
 		container_after(c, random_in(SECOND / 2, 3 * SECOND), on_exit_due);
@@ -265,6 +320,17 @@ static void op_end(struct op *op, int status, const char *message)
 	free(op);
 }
 
+static void volumes_create(const struct sim_container *c)
+{
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
+		if (!(c->mounts & ~host_volumes(c->host) & 1u << v))
+			continue;
+		trace("    %s creates the empty volume %s", container_name(c), volume_names[v]);
+		c->host->volumes[v].exists = true;
+		host_describe_later(c->host);
+	}
+}
+
 static void container_create(const struct op *op)
 {
 	static unsigned created;
@@ -275,19 +341,14 @@ static void container_create(const struct op *op)
 				    .release = op->release,
 				    .slot = op->slot,
 				    .mounts = op->mounts,
+				    .read_only = op->read_only,
 				    .one_off = op->one_off};
 	memcpy(c->task, op->task, sizeof c->task);
 	memcpy(c->service, op->service, sizeof c->service);
 	memcpy(c->service_id, op->service_id, sizeof c->service_id);
 	(void)snprintf(c->id, sizeof c->id, "c%u", ++created);
 	LL_APPEND(h->containers, c);
-	for (enum volume_index v = 0; v < VOLUMES; v++) {
-		if (!(c->mounts & ~host_volumes(h) & 1u << v))
-			continue;
-		trace("    %s creates the empty volume %s", container_name(c), volume_names[v]);
-		h->volumes[v].exists = true;
-		host_describe_later(h);
-	}
+	volumes_create(c);
 }
 
 /* Tasks of one host share a download. Returns whether it is still in progress. */
@@ -353,10 +414,14 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 	(void)snprintf(op->service_id, sizeof op->service_id, "%s", t->service);
 	op->lacks_bind_source = bind_source_is_missing(arg, &tpl->spec);
 	for (enum volume_index v = 0; v < VOLUMES; v++) {
-		if (!spec_mounts(&tpl->spec, volume_names[v]))
+		const struct mount *m = mount_find(&tpl->spec, volume_names[v]);
+
+		if (!m)
 			continue;
 		op->mounts |= 1u << v;
-		op->needs |= (unsigned)task_needs_volume(t, tpl, volume_names[v]) << v;
+		op->read_only = m->read_only;
+		if (!m->read_only && task_needs_volume(t, tpl, volume_names[v]))
+			op->needs |= 1u << v;
 	}
 	LL_APPEND(downloads, op);
 }
@@ -381,6 +446,23 @@ static void run_give_up(void *arg, const char *task)
 	(void)host_after(h, 1, cancel_fire, op);
 }
 
+/* Returns false if the managers expect data in the slot's unnamed volume, and the host lacks it. */
+static bool unnamed_mount(struct sim_container *c, const struct op *op)
+{
+	const struct sim_volume *volume = &c->host->volumes[history.unnamed];
+
+	c->keeps_unnamed = op->keeps_unnamed;
+	if (!c->keeps_unnamed || c->release->app->image_volume != IMAGE_VOLUME_DATA ||
+	    c->mounts & 1u << history.unnamed)
+		return true;
+	if (op->needs_unnamed && !volume->exists)
+		return false;
+	c->found_written = volume->data;
+	c->mounts |= 1u << history.unnamed;
+	volumes_create(c);
+	return true;
+}
+
 static void start_fire(void *arg)
 {
 	struct op *op = arg;
@@ -388,7 +470,7 @@ static void start_fire(void *arg)
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (c && !c->running && (c->mounts & ~host_volumes(op->host))) {
+	if (c && !c->running && ((c->mounts & ~host_volumes(op->host)) || !unnamed_mount(c, op))) {
 		op_end(op, -ENOENT, "the volume cannot be mounted");
 		return;
 	}
@@ -409,8 +491,11 @@ static void start_fire(void *arg)
 static void run_start(void *arg, const struct task *t, const struct template *tpl,
 		      const struct vault *vault, runner_done done, void *done_arg)
 {
-	op_new(arg, t->o.id, start_fire, done, done_arg)->needs_port =
-		t->required_ports && t->status.state < TASK_RUNNING;
+	struct op *op = op_new(arg, t->o.id, start_fire, done, done_arg);
+
+	op->needs_port = t->required_ports && t->status.state < TASK_RUNNING;
+	op->keeps_unnamed = task_keeps_unnamed(t, tpl);
+	op->needs_unnamed = task_lists_volume(t, volume_names[history.unnamed]);
 }
 
 /* A container with a volume takes several seconds to exit, and writes until then. */

@@ -70,6 +70,12 @@ bool flaw_select(const char *name)
 		[FLAW_BINDS_IGNORED] = "binds-ignored",
 		[FLAW_COPY_ABANDONED] = "copy-abandoned",
 		[FLAW_PAUSE_FALLS_BACK] = "pause-falls-back",
+		[FLAW_LABEL_REQUIRED] = "label-required",
+		[FLAW_JOBS_UNBOUND] = "jobs-unbound",
+		[FLAW_READERS_UNBOUND] = "readers-unbound",
+		[FLAW_WRITES_UNREPORTED] = "writes-unreported",
+		[FLAW_ANY_VOLUME_BINDS] = "any-volume-binds",
+		[FLAW_DEFAULTS_IGNORED] = "defaults-ignored",
 	};
 
 	for (size_t i = 1; i < ARRAY_LEN(names); i++)

@@ -60,6 +60,7 @@ void time_pass(uint64_t us)
 static void tick(void *arg)
 {
 	hosts_tick();
+	containers_tick();
 	EACH_CONTAINER (c)
 		if (history.protects && c->running && !container_is_frozen(c))
 			data_write(c);
@@ -197,6 +198,8 @@ static void step_load(void)
 static void step_server(struct app *a)
 {
 	uint64_t kind = random_in(0, 99);
+	uint64_t fewest =
+		a->image_volume == IMAGE_VOLUME_SESSIONS ? 2 : 1; /* one would have data */
 	bool failed_before = a->requested != a->good;
 
 	if (a->autoscales && chance(canaries_hold(a) ? 50 : 25))
@@ -217,7 +220,7 @@ static void step_server(struct app *a)
 	else if (kind < 78)
 		command_follow(service_update(a, "--force", force_edit, NULL));
 	else if (kind < 84 && !a->autoscales && !a->global)
-		command_follow(service_scale(a, random_in(1, a->fills_host ? HOSTS : 4)));
+		command_follow(service_scale(a, random_in(fewest, a->fills_host ? HOSTS : 4)));
 	else if (kind < 95)
 		step_drain();
 	else if (service_rebalance(a))
@@ -353,7 +356,8 @@ static void data_import(void)
 	const struct app *db = &history.apps[APP_DB];
 	uint64_t first = random_in(0, HOSTS - 1);
 
-	if (!db->sticky || history.apps[APP_AVOIDER].used || history.protects || chance(60))
+	if (!db->sticky || db->image_volume || history.apps[APP_AVOIDER].used || history.protects ||
+	    chance(60))
 		return;
 	if (chance(30))
 		volume_copy(&history.hosts[(first + 1) % HOSTS], ++history.data);

@@ -28,6 +28,8 @@
 #define CANARY_AUTO_S 30 /* until canaries are promoted automatically, if they are */
 #define AUTOSCALE_MAX 6
 #define JOB_TIMEOUT_S 20
+#define LABELLED_PERCENT 15 /* of the sticky apps */
+#define UNNAMED_PERCENT 30  /* of the databases, which keep data in an unnamed volume */
 
 /* Dependencies come first, as a stack request requires. */
 enum role {
@@ -59,12 +61,21 @@ enum behaviour {
 	WRONG_PORT,   /* passes its probe, but does not listen on its published port */
 };
 
-/* The named volumes. A *set* of them has the bit 1 << VOLUME_x for each. */
+/* The volumes with data. A *set* of them has the bit 1 << VOLUME_x for each. */
 enum volume_index { VOLUME_DATA, VOLUME_FILES, VOLUMES };
 
 struct sim_volume {
 	bool exists;
 	unsigned data; /* its latest write; 0 if it is empty or does not exist */
+};
+
+/* The VOLUME of an app's images. A node names it after the slot (model/service/service_data.h). */
+enum image_volume {
+	IMAGE_VOLUME_NONE,
+	IMAGE_VOLUME_DATA,      /* the database's, in place of the named volume `history.unnamed` */
+	IMAGE_VOLUME_TEMPORARY, /* this and the following hold nothing that the app needs */
+	IMAGE_VOLUME_UNCHANGED,
+	IMAGE_VOLUME_SESSIONS, /* each of several replicas writes to its own */
 };
 
 enum standby_kind { STANDBY_NONE, STANDBY_MANUAL, STANDBY_AUTOMATIC };
@@ -80,6 +91,7 @@ struct release {
 	const struct release *needs; /* the release of the dependency that it was deployed with */
 	bool good, started;
 	bool was_serving; /* all its tasks were ready when a stack's deployment replaced it */
+	bool was_spared;  /* a job: a rollback on failure has left it in the stack */
 	bool rejected;    /* its latest deployment has failed, or was aborted */
 };
 
@@ -99,9 +111,11 @@ struct app {
 	const char *failure_action, *canary, *schedule;
 	bool starts_first, canary_auto, canary_weight, autoscales, sticky, has_timeout;
 	bool global, fills_host, has_deadline;
+	bool has_label; /* a sticky one says so, although it need not */
+	enum image_volume image_volume;
 	unsigned delay_s;
 	enum standby_kind standby;
-	bool backs_up;
+	bool backs_up; /* each minute; without the label it has the nightly backups */
 	struct app *dependency;
 	/* The command that waits for it. */
 	struct verdict verdict;
@@ -118,6 +132,7 @@ struct app {
 	uint64_t canary_ready_at, failed_at, empty_since;
 	struct condition shortfall; /* too few tasks are ready, or a scheduled job hangs */
 	struct condition overload;
+	uint64_t waits_since;   /* a task without data waits for a node */
 	unsigned replicas_seen; /* a second ago */
 	bool had_no_task;       /* its release was deployed while it was scaled to 0 */
 };
@@ -130,8 +145,11 @@ struct sim_container {
 	uint64_t slot;
 	char service[32], service_id[ID_CLUSTER_LEN + 1];
 	unsigned mounts;     /* a set of volumes */
+	bool read_only;      /* all of them are */
 	unsigned superseded; /* those that the operator has recovered elsewhere while it ran */
 	bool one_off, started, running, stopping;
+	bool keeps_unnamed; /* for the next task of its slot */
+	bool found_written; /* its node has found data in its unnamed volume */
 	bool was_ready, ready;
 	bool needs_port; /* its node waits until it listens */
 	bool exits;      /* by itself, with an error */
@@ -154,6 +172,7 @@ struct host {
 	uint64_t downloaded_us[RELEASES];
 	bool has_image[RELEASES];
 	struct sim_volume volumes[VOLUMES];
+	unsigned reported; /* the set of volumes in its latest report */
 	bool lacks_bind_source;
 	bool withdrawn, may_exit; /* it is shutting down, and its daemon has finished with that */
 	bool cut, connected, connecting, flushing, complete_due;
@@ -176,7 +195,9 @@ struct history {
 	struct release releases[RELEASES];
 	unsigned n_releases;
 	bool is_stack, has_quota;
-	bool protects; /* it is one of the histories that data.h describes */
+	bool protects;             /* it is one of the histories that data.h describes */
+	enum volume_index unnamed; /* the volume that IMAGE_VOLUME_DATA is */
+	enum standby_kind standby; /* the swarm's setting */
 	bool clocks_jumped;
 	uint64_t jump_at,
 		earlier_jump_at;   /* when the clocks last jumped forward, and before that */
@@ -255,6 +276,8 @@ struct host *host_find(const char *node);
 void hosts_tick(void);
 void hosts_leader_lost(void);
 void hosts_task_changed(const struct task *old, const struct task *cur);
+void hosts_service_changed(const struct store *s, const struct service *old,
+			   const struct service *cur);
 /* Reports the host's description and volumes to the leader. */
 void host_describe(struct host *h);
 void host_describe_later(struct host *h);
@@ -274,7 +297,7 @@ struct sim_event *host_after(struct host *h, uint64_t us, void (*fire)(void *arg
 
 /* ---- containers.c ---- */
 
-extern const char *const volume_names[VOLUMES];
+extern const char *volume_names[VOLUMES];
 
 /* Return sets of volumes: those that the host has, and those that are keys of the map. */
 unsigned host_volumes(const struct host *h);
@@ -283,6 +306,10 @@ unsigned volumes_named(const struct strmap *names);
 bool volumes_are_used(const struct host *h, unsigned set);
 /* Returns whether the task has a bind mount whose source the host lacks. */
 bool bind_source_is_missing(const struct host *h, const struct task_spec *spec);
+/* Makes the database's volume a VOLUME of its image. The database must keep its name. */
+void volume_unname(struct app *db, enum volume_index v);
+/* Runs once a second, and checks the unnamed volumes as their nodes do. */
+void containers_tick(void);
 struct runner host_runner(struct host *h);
 /* Sends the stop signal, unless the container has had it. */
 void container_signal(struct sim_container *c);
@@ -299,6 +326,10 @@ void worker_save(struct host *h);
 
 /* Chooses the apps of the history and their settings. */
 void apps_choose(void);
+/* Perhaps gives the images of an app without data a VOLUME. */
+void image_volume_choose(struct app *a);
+/* Usually replaces the database's standby labels with the swarm's setting. */
+void swarm_standby_choose(struct app *db);
 struct release *release_new(struct app *a, enum behaviour behaviour);
 /* Gives the release's image a migration that behaves in this way. */
 void migration_add(struct release *r, enum behaviour behaviour);
@@ -306,6 +337,8 @@ void migration_add(struct release *r, enum behaviour behaviour);
 const char *release_name(const struct release *r);
 struct release *release_of(const struct task_spec *spec);
 void release_apply(const struct release *r, struct service_spec *spec);
+/* Returns the standby that the labels and the swarm's setting ask for together. */
+enum standby_kind standby_of(const struct strmap *labels);
 void standby_labels_set(const struct app *a, struct strmap *labels);
 void files_mount_add(struct container_spec *c);
 /* Fills in the app's specification as the operator has written it. Free it with table_done(). */
@@ -326,6 +359,17 @@ static inline bool app_needs_each_host(const struct app *a)
 static inline bool app_is_job(const struct app *a)
 {
 	return a->role == APP_MIGRATE || a->role == APP_CRON;
+}
+
+/* The managers refuse backup and standby labels on a new service that mounts no named volume. */
+static inline bool app_has_named_data(const struct app *a)
+{
+	return !a->image_volume || history.unnamed != VOLUME_DATA;
+}
+
+static inline bool app_is_stateless(const struct app *a)
+{
+	return a->role == APP_WEB || a->role == APP_API;
 }
 
 /* ---- commands.c: each returns whether the managers have accepted the request ---- */
@@ -361,6 +405,7 @@ bool node_drain(struct host *h, bool starts_first);
 bool node_pause(struct host *h);
 bool node_activate(struct host *h);
 bool quota_set(int64_t tasks);
+void swarm_standby_set(enum standby_kind kind, unsigned interval_s);
 /* Waits for the verdict of the latest command for at most `us`, and returns it. */
 enum verdict_result verdict_await(uint64_t us);
 

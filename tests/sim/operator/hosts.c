@@ -52,6 +52,7 @@ static void assignment_add(const struct store *s, const struct task *t, struct s
 	struct template template;
 
 	*LIST_ADD(&a->tasks) = *t; /* shallow copies */
+	a->tasks.v[a->tasks.n - 1].overlap = service_task_overlap(store_service(s, t->service), t);
 	if (flaw != FLAW_VOLUME_CREATED)
 		a->tasks.v[a->tasks.n - 1].volumes = service_task_volumes(s, t);
 	if (flaw != FLAW_PORT_IGNORED)
@@ -108,6 +109,19 @@ void hosts_task_changed(const struct task *old, const struct task *cur)
 		return;
 	strs_add(&h->dirty, t->o.id);
 	assignments_schedule(h);
+}
+
+void hosts_service_changed(const struct store *s, const struct service *old,
+			   const struct service *cur)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (!service_overlap_changed(old, cur))
+		return;
+	for (store_walk_service_tasks(&w, s, cur->o.id); (t = store_walk_next(&w));)
+		if (!task_is_over(t))
+			hosts_task_changed(NULL, t);
 }
 
 /* ---- Reports ---- */
@@ -179,6 +193,7 @@ void host_describe(struct host *h)
 	for (enum volume_index v = 0; v < VOLUMES; v++)
 		if (flaw != FLAW_VOLUMES_UNREPORTED && host_volumes(h) & 1u << v)
 			sticky_digest_add(&r->description->volumes->names, volume_names[v]);
+	h->reported = host_volumes(h);
 	if (backups.active)
 		creations_fill(h, r->description->volumes);
 	request_post(r);

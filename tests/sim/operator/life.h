@@ -1,11 +1,11 @@
 /*
  * The histories of ordinary life: what an operator does on purpose to a stack with a database.
  *
- * The stack has a sticky database, and may have a sticky *worker* on the same volume, a *report*
- * that reads the volume without being sticky, and a web server. The database and the worker are the
- * *writers*. Each of their writes (data.h) is acknowledged. A volume's *home* is the host that has
- * its latest acknowledged write. Services are renamed and removed here, so the apps are not `used`,
- * and the checks that follow one service do not apply.
+ * The stack has a database. It may have a *worker*, a migration and a scheduled job on the same
+ * volume, a *report* that only reads the volume, and a web server without data. The database and
+ * the worker are the *writers*. Each write (data.h) of a writer or job is acknowledged. A volume's
+ * *home* is the host that has its latest acknowledged write. Services are renamed and removed here,
+ * so the apps are not `used`, and the checks that follow one service do not apply.
  */
 #pragma once
 
@@ -24,8 +24,12 @@ struct protection {
 struct life {
 	bool active;
 	/* The stack's file, together with the apps. */
-	bool has_worker, has_report, has_web;
+	bool has_worker, has_report, has_web, has_migration, has_cron;
+	bool uses_docker;         /* `docker stack deploy` sends one service after another */
+	bool report_is_cache;     /* its label lets it use any copy of the volume */
+	bool declares_volumes;    /* they are not external */
 	bool worker_has_files;    /* the worker also writes to a volume of its own */
+	bool cron_has_files;      /* the scheduled job does so instead */
 	bool has_bind;            /* the database mounts BIND_SOURCE */
 	bool reserves;            /* the writers reserve CPUs */
 	unsigned keep, standby_s; /* the database's retention, and the standby's interval */
@@ -76,6 +80,8 @@ struct host *volume_home(enum volume_index v);
 struct host *life_standby(void);
 /* Returns a running container of the app, on the host unless that is NULL; or NULL. */
 const struct sim_container *life_container(const struct app *a, const struct host *h);
+/* Returns whether a job of the stack has a task that has not ended. */
+bool life_job_is_active(const struct app *a);
 /* Returns whether the writers could run on the host now. */
 bool host_fits(const struct host *h);
 /* Returns whether a problem has `code` in its code and `text` in its title or message. */

@@ -118,9 +118,12 @@ static void batch_check(const struct manager_life *m)
 			check_life_change(s, c->old, c->cur);
 		else
 			check_follow_change(s, c->old, c->cur);
-	LIST_EACH (c, &m->batch)
-		if (c->cur && c->cur->kind == KIND_SERVICE)
-			check_service_change(s, (const void *)c->old, (const void *)c->cur);
+	LIST_EACH (c, &m->batch) {
+		if (!c->cur || c->cur->kind != KIND_SERVICE)
+			continue;
+		hosts_service_changed(s, (const void *)c->old, (const void *)c->cur);
+		check_service_change(s, (const void *)c->old, (const void *)c->cur);
+	}
 	LIST_EACH (c, &m->batch) {
 		if ((c->cur ? c->cur : c->old)->kind != KIND_TASK)
 			continue;

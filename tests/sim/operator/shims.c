@@ -171,7 +171,7 @@ static struct record *record_new(struct sim_shim *s)
 			*LIST_ADD(&r->c.mounts) =
 				(struct container_mount){.type = xstrdup("volume"),
 							 .name = xstrdup(volume_names[v]),
-							 .rw = true};
+							 .rw = !s->c->read_only};
 	r->live = (struct container_live){
 		.engine = site_of(s->c->host)->engine, .c = &r->c, .group = r->c.id, .pidfd = -1};
 	r->entry.c = &r->c;

@@ -191,6 +191,11 @@ static void standby_change(struct app *db, enum standby_kind kind)
 	static const char *const flags[] = {"--label-rm shoal.standby", "[a manual standby]",
 					    "[an automatic standby]"};
 
+	if (db->standby == STANDBY_NONE &&
+	    (history.standby != STANDBY_NONE || db->image_volume || chance(50))) {
+		swarm_standby_set(kind, STANDBY_S);
+		return;
+	}
 	db->standby = kind;
 	(void)service_update(db, flags[kind], standby_edit, db);
 }

@@ -61,6 +61,11 @@ static bool app_runs(const struct app *a)
 
 	if (!s)
 		return !life_container(a, NULL);
+	if (a->role == APP_CRON && life.cron_has_files && volume_home(VOLUME_FILES) &&
+	    volume_home(VOLUME_FILES) != volume_home(VOLUME_DATA))
+		return false; /* its next run will wait */
+	if (app_is_job(a))
+		return !life_job_is_active(a);
 	EACH_CONTAINER (c) {
 		if (!c->running || c->release->app != a || c->host->cut)
 			continue;
@@ -83,9 +88,21 @@ static bool writers_run(void)
 	return operation_is_over() && app_runs(db) && app_runs(worker);
 }
 
+/* Returns an app that does not run what its specification says, or a job that has not ended. */
+static const struct app *unsettled_find(void)
+{
+	static const enum role roles[] = {APP_DB,      APP_WORKER, APP_WEB,
+					  APP_MIGRATE, APP_CRON,   APP_REPORT};
+
+	for (size_t i = 0; i < ARRAY_LEN(roles); i++)
+		if (!app_runs(&history.apps[roles[i]]))
+			return &history.apps[roles[i]];
+	return NULL;
+}
+
 static bool all_run(void)
 {
-	return writers_run() && app_runs(&history.apps[APP_WEB]);
+	return operation_is_over() && !unsettled_find();
 }
 
 /* Does what the manual says about a task that waits for its data, if the wait is justified. */
@@ -96,7 +113,7 @@ static void volumes_gather(void)
 
 	if (!home || !problem_is_listed("", "service bind"))
 		return;
-	if (life.has_worker && files && files != home) {
+	if (files && files != home && (life.has_worker || !life.worker_has_files)) {
 		trace("$ volume export files on %s, import on %s", files->node.name,
 		      home->node.name);
 		home->volumes[VOLUME_FILES] = files->volumes[VOLUME_FILES];
@@ -145,7 +162,7 @@ static void settle(void)
 	volumes_gather();
 	if (await(all_run, SETTLE_US))
 		return;
-	a = !app_runs(db) ? db : !app_runs(worker) ? worker : &history.apps[APP_WEB];
+	a = unsettled_find();
 	if (!operation_is_over())
 		check_fail(CHECK_UNSETTLED, "the operation has not ended");
 	else if (life_container(a, NULL) && a->in_file->behaviour != WORKS)
@@ -188,7 +205,7 @@ static void step_rename(void)
 	pause_up_to(chance(50) ? 5 : 40);
 	if (chance(35) && life_rollback(NULL))
 		(void)life_deploy(true, false);
-	else if (!prune)
+	else if (!prune && !str_same(old, db->name))
 		(void)(chance(50) ? life_deploy(true, false) : life_remove(old));
 }
 
@@ -205,10 +222,14 @@ static void step_recreate(void)
 
 static void step_deploy(void)
 {
+	bool *const users[] = {&life.has_worker, &life.has_worker, &life.has_cron,
+			       &life.has_report};
 	struct app *a = chance(60) ? db : chance(50) ? worker : &history.apps[APP_WEB];
 
-	if (chance(15))
-		life.has_worker = !life.has_worker;
+	if (chance(35) && app_has_named_data(db))
+		*users[random_in(0, ARRAY_LEN(users) - 1)] ^= true;
+	else if (chance(15) && !life.reserves)
+		(chance(50) && !db->image_volume ? db : worker)->replicas = random_in(1, 3);
 	else if (chance(70))
 		a->in_file = release_new(a, WORKS);
 	(void)life_deploy(true, false);
@@ -225,7 +246,8 @@ static void step_exit_once(void)
 	if (!str_same(a->failure_action, "pause"))
 		return;
 	settle();
-	a->in_file = release_new(a, a == db && chance(60) ? CONVERTS : EXITS_ONCE);
+	a->in_file =
+		release_new(a, a == db && db->replicas == 1 && chance(60) ? CONVERTS : EXITS_ONCE);
 	(void)life_deploy(true, false);
 	settle();
 }
@@ -242,7 +264,7 @@ static void pipeline_run(void)
 	}
 	if (kind < 60)
 		life_rename();
-	else if (kind < 75)
+	else if (kind < 75 && app_has_named_data(db))
 		life.has_worker = !life.has_worker;
 	else
 		db->in_file = release_new(db, WORKS);
@@ -264,9 +286,12 @@ static void step_protection(void)
 		(void)life_label_remove(db, chance(50) ? BACKUP_LABEL : STANDBY_LABEL);
 		return;
 	}
-	if (kind < 40)
+	if (kind < 30 || !app_has_named_data(db))
+		swarm_standby_set((history.standby + random_in(1, 2)) % (STANDBY_AUTOMATIC + 1),
+				  life.standby_s);
+	else if (kind < 60)
 		db->backs_up = !db->backs_up;
-	else if (kind < 80)
+	else if (kind < 85)
 		db->standby = (db->standby + random_in(1, 2)) % (STANDBY_AUTOMATIC + 1);
 	else
 		life.keep = (unsigned)random_in(2, 20);
@@ -312,7 +337,7 @@ static void step_retention(void)
 {
 	unsigned keep = life.keep;
 
-	if (!db->backs_up || life.has_bind || !life_deploy(true, false))
+	if (!db->backs_up || life.has_bind || life.uses_docker || !life_deploy(true, false))
 		return;
 	settle();
 	time_pass(70 * SECOND); /* for a scheduled backup */
@@ -337,7 +362,24 @@ static void step_retention(void)
 
 static bool report_runs_on(const struct host *h)
 {
-	return life_container(&history.apps[APP_REPORT], h) != NULL;
+	return life.report_is_cache && life_container(&history.apps[APP_REPORT], h);
+}
+
+static bool jobs_are_idle(void)
+{
+	return !life_job_is_active(&history.apps[APP_CRON]) &&
+	       !life_job_is_active(&history.apps[APP_MIGRATE]);
+}
+
+/* Repeats a move that a job's run has delayed. */
+static bool move_send(struct host *to)
+{
+	struct app *a = writer_choose();
+
+	while (!slot_command(a, CONTROL_SLOT_MOVE, to, NULL))
+		if (jobs_are_idle() || !await(jobs_are_idle, SETTLE_US))
+			return false;
+	return true;
 }
 
 static void step_move(void)
@@ -355,7 +397,7 @@ static void step_move(void)
 	memcpy(container, c->id, sizeof container);
 	from = c->host;
 	to = life.hog ? life.hog : host_other_than(from);
-	accepted = slot_command(writer_choose(), CONTROL_SLOT_MOVE, to, NULL);
+	accepted = move_send(to);
 	if (accepted && host_fits(to) && !life.hog && chance(30)) {
 		pause_up_to(20); /* the next step does not wait for the move */
 		if (chance(40))
@@ -419,6 +461,11 @@ static void hosts_activate(void)
 /* Returns whether `shoal status` lets the operator count on a failover. */
 static bool failover_is_promised(void)
 {
+	const struct service *s = life_service(db);
+
+	/* The status omits a slot that a rollback has scaled to 0. */
+	if (s && !service_replicas(&s->spec) && life_standby() && !host_fits(life_standby()))
+		return false;
 	return life_standby() && !problem_is_listed("standby", "") &&
 	       !problem_is_listed("failover-unavailable", "");
 }
@@ -468,11 +515,13 @@ static void step_change_during_loss(void)
 /* Returns the name of the newest kept copy of the shared volume on the host, or NULL. */
 static const char *kept_find(struct host *h)
 {
+	auto_free char *prefix = xasprintf("%s.", volume_names[VOLUME_DATA]);
 	const char *newest = NULL;
 
 	for (struct file *f = file_find(disk_root(h), "volumes")->children; f; f = f->next)
-		if (str_has_prefix(f->name, "data.") && !strstr(f->name, ".replaced-") &&
-		    (!newest || strcmp(strchr(f->name, '-'), strchr(newest, '-')) > 0))
+		if (str_has_prefix(f->name, prefix) && !strstr(f->name, ".replaced-") &&
+		    (!newest || strcmp(strchr(f->name + strlen(prefix), '-'),
+				       strchr(newest + strlen(prefix), '-')) > 0))
 			newest = f->name;
 	return newest;
 }
@@ -484,6 +533,8 @@ static void step_return_to_kept(void)
 
 	if (!settle_fully() || !failover_is_promised() || !(first = volume_home(VOLUME_DATA)))
 		return;
+	if (life.has_cron && life.cron_has_files && !first->volumes[VOLUME_FILES].exists)
+		return; /* the job's first run adds a volume, of which no copy is kept */
 	home_lose(true, false);
 	time_pass(10 * SECOND); /* the old tasks exit, and their volumes are renamed */
 	host_lose(volume_home(VOLUME_DATA), true);
@@ -525,9 +576,9 @@ static char *backup_take(struct app *a)
 	return xstrdup(backup_shown()->snapshot);
 }
 
-static bool database_runs(void)
+static bool backed_up_runs(void)
 {
-	return app_runs(db);
+	return app_runs(backed_up);
 }
 
 /* Takes a backup, and restores it later: in place, or while the host is lost. */
@@ -551,12 +602,12 @@ static void step_restore(void)
 	if (accepted && life.lost && life.lost->cut && !command_has_warned("cut off"))
 		check_fail(CHECK_NO_WARNING,
 			   "the restore starts a second writer without a warning");
-	partial = a == db && life.has_worker && life.worker_has_files &&
+	partial = life.has_worker && (a == db ? life.worker_has_files : db->image_volume) &&
 		  command_has_warned(volume_names[VOLUME_FILES]);
 	(void)await(operation_is_over, SETTLE_US);
 	if (!life.lost)
 		return;
-	if (!slot_has_left() || !await(partial ? database_runs : writers_run, SETTLE_US))
+	if (!slot_has_left() || !await(partial ? backed_up_runs : writers_run, SETTLE_US))
 		check_fail(CHECK_NO_RECOVERY, "the restore has not brought the writers back%s",
 			   life.has_report ? ", with a report on their volume" : "");
 	host_return();
@@ -619,9 +670,9 @@ static void step_scale_to_zero(void)
 	if (chance(70))
 		home_lose(life.last_copy_is_due, false);
 	life.last_copy_is_due = false;
-	(void)life_scale(db, 1);
+	(void)life_scale(db, db->replicas);
 	if (both)
-		(void)life_scale(worker, 1);
+		(void)life_scale(worker, worker->replicas);
 }
 
 /* The standby's copy must stay usable until another one is complete. */
@@ -671,7 +722,10 @@ static void life_begin(void)
 		if (life.has_bind && h != first)
 			site_of(h)->paused = node_pause(h);
 	(void)life_deploy(false, false);
-	settle();
+	if (!life.has_bind && chance(25)) /* the first step meets tasks that are just starting */
+		pause_up_to(2);
+	else
+		settle();
 	hosts_activate();
 }
 
@@ -681,6 +735,39 @@ static void leader_reboot(void *arg)
 		(void)sim_after(&history.sim, SECOND, NULL, leader_reboot, NULL, NULL);
 	else if (leader_replica() && managers_are_up())
 		leader_kill(random_in(SECOND, 20 * SECOND));
+}
+
+static bool cron_runs(void)
+{
+	return life_container(&history.apps[APP_CRON], NULL);
+}
+
+/* Returns whether a service that writes to the shared volume has a backup of it. */
+static bool data_is_backed_up(void)
+{
+	const struct store *s = leader_await();
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (store_service(s, d->service) && d->backup && d->backup->snapshot &&
+		    snapshot_contents(d->backup->snapshot, VOLUME_DATA))
+			return true;
+	return false;
+}
+
+static void life_end(void)
+{
+	if (!life_service(db)) /* a rollback has returned to the stack without it */
+		(void)life_deploy(true, false);
+	if (!settle_fully() && volume_protection().standby != STANDBY_NONE &&
+	    !problem_is_listed("standby", ""))
+		check_fail(CHECK_SILENT_STANDBY, "there is no standby, and no problem says so");
+	if (life_service(&history.apps[APP_CRON]) && !await(cron_runs, NOTICE_US))
+		check_fail(CHECK_NOT_RUNNING, "the scheduled job no longer runs");
+	if (life_container(db, NULL) && !await(data_is_backed_up, NOTICE_US) &&
+	    !problem_is_listed("backup", ""))
+		check_fail(CHECK_UNPROTECTED, "the data has no backup, and no problem says so");
 }
 
 void life_play(void)
@@ -701,9 +788,5 @@ void life_play(void)
 		steps[random_in(0, ARRAY_LEN(steps) - 1)]();
 		pause_up_to(chance(70) ? 3 : 30);
 	}
-	if (!life_service(db)) /* a rollback has returned to the stack without it */
-		(void)life_deploy(true, false);
-	if (!settle_fully() && volume_protection().standby != STANDBY_NONE &&
-	    !problem_is_listed("standby", ""))
-		check_fail(CHECK_SILENT_STANDBY, "there is no standby, and no problem says so");
+	life_end();
 }
