@@ -125,6 +125,20 @@ bool mount_facts_equal(const struct mount_facts *a, const struct mount_facts *b)
 	return table_equal(&mount_facts_table, a ? a : &none, b ? b : &none);
 }
 
+/*
+ * Binds the slot to the node on which `t` has written its first data. A program may do that as it
+ * exits, when its successor has already been placed on another node.
+ */
+static void first_data_bind(const struct store *s, const struct task *t, struct service *edit)
+{
+	struct sticky_status *status = service_sticky_derive(s, edit);
+
+	if (!str_same(sticky_node(status, t->slot), t->node))
+		service_sticky_bind(s, status, t->slot, t->node, true);
+	table_free(&sticky_status_table, edit->sticky);
+	edit->sticky = status;
+}
+
 /* The facts are in the report's batch, because the task's successor may be placed in the next. */
 void service_facts_record(const struct store *s, const struct task *t,
 			  const struct task_status *status, int64_t now_ns, struct changes *out)
@@ -132,6 +146,7 @@ void service_facts_record(const struct store *s, const struct task *t,
 	const struct service *svc = store_service(s, t->service);
 	struct mount_facts *facts;
 	struct service *edit;
+	bool was_bound;
 	size_t at;
 
 	if (!svc || svc->pending_delete || !service_has_slots(svc))
@@ -144,8 +159,11 @@ void service_facts_record(const struct store *s, const struct task *t,
 		return;
 	}
 	edit = service_edit(svc, now_ns, out, &at);
+	was_bound = service_sticky_mode(edit) == STICKY_ALWAYS;
 	table_free(&mount_facts_table, edit->facts);
 	edit->facts = facts;
+	if (!was_bound && t->slot == 1 && service_sticky_mode(edit) == STICKY_ALWAYS)
+		first_data_bind(s, t, edit);
 	changes_edited(out, at);
 }
 

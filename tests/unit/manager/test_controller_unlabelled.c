@@ -589,6 +589,31 @@ static void replicas_with_unnamed_volumes_come_together_for_their_first_data(voi
 		assert_string_equal(runs_on("web", slot), "n1");
 }
 
+static void data_that_a_task_writes_as_it_exits_keeps_the_slot_on_its_node(void **state)
+{
+	struct container_status written = WRITTEN("/data");
+	struct session_report one = {.status = {.state = TASK_SHUTDOWN, .container = &written}};
+	auto_free char *task = NULL;
+
+	start_on("n2", plain("redis", 1, NULL));
+	container_report("redis", 1, TASK_RUNNING,
+			 (struct container_status){.image_volumes = PATHS("/data")});
+	one.task = task = xstrdup(task_in(c, named("redis")->o.id, 1)->o.id);
+	one.status.timestamp = store_task(c->store, task)->status.timestamp + 1;
+	node_availability(c, "n2", AVAILABILITY_DRAIN);
+	(void)controllers_settle(c);
+	assert_non_null(run_of("redis")->node);
+	assert_string_not_equal(run_of("redis")->node, "n2");
+	assert_ok(ask((struct control_request){
+			  .op = CONTROL_TASK_STATUS, .id = TEXT("n2"), .reports = {&one, 1}}),
+		  &last);
+	time_pass(MINUTE);
+	assert_says(why_waits("redis"), "waiting for node n2");
+	node_availability(c, "n2", AVAILABILITY_ACTIVE);
+	time_pass(MINUTE);
+	assert_string_equal(runs_on("redis", 1), "n2");
+}
+
 static void scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data(void **state)
 {
 	for (uint64_t replicas = 1; replicas <= 2; replicas++) {
@@ -777,6 +802,7 @@ int main(void)
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
 		SWARM_TEST(unnamed_volumes_without_data_outlast_an_update_but_not_their_node),
 		SWARM_TEST(replicas_with_unnamed_volumes_come_together_for_their_first_data),
+		SWARM_TEST(data_that_a_task_writes_as_it_exits_keeps_the_slot_on_its_node),
 		SWARM_TEST(scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
 		SWARM_TEST(a_move_takes_an_unnamed_volume_along),
