@@ -548,7 +548,8 @@ static void scheduler_volumes_event(struct controller *controller, const struct 
 static void scheduler_data_event(struct controller *controller, const struct store *s,
 				 const struct slot_data *old, const struct slot_data *cur)
 {
-	if (slot_data_holds(old) == slot_data_holds(cur))
+	if (slot_data_holds(old) == slot_data_holds(cur) &&
+	    !slot_operation_of(old) == !slot_operation_of(cur))
 		return;
 	scheduler_volumes_event(controller, s, NULL, NULL);
 	container_of(controller, struct controller_scheduler, controller)->freed = true;

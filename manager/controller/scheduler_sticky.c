@@ -370,11 +370,15 @@ static void data_wait_explain(struct controller_step *step, const struct slot_re
 	task_explain(step, t, REASON_STICKY_DATA, text);
 }
 
-/* Returns true, and says why, if an operation holds a slot of the set. */
+/*
+ * Returns true, and says why, if an operation holds a slot of the set. A job waits for all of the
+ * operation, which would otherwise interrupt its run.
+ */
 static bool operation_await(struct controller_step *step, const struct slot_set *set,
 			    const struct task *t)
 {
-	const struct slot_data *holder = slot_set_holder(step->store, set);
+	const struct slot_data *holder =
+		(t->iteration ? slot_set_busy : slot_set_holder)(step->store, set);
 	auto_free char *text = holder ? xasprintf("waiting for the %s of its volumes",
 						  operation_kind_names[holder->operation->kind])
 				      : NULL;

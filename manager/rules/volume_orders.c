@@ -112,9 +112,11 @@ static void order_volumes_set(const struct deriving *x, struct volume_order *o,
 	select(x->d, &o->volumes);
 }
 
-/* `o` may be NULL. */
+/* `o` may be NULL. A job is its own member, because its tasks do not have its slot's number. */
 static void order_members_set(const struct deriving *x, struct volume_order *o)
 {
+	if (o && x->svc && service_is_job(&x->svc->spec))
+		strs_add(&o->members, x->d->service);
 	LIST_EACH (m, &x->d->members)
 		if (o && !strs_has(&o->members, m->service))
 			strs_add(&o->members, m->service);

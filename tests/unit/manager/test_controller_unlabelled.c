@@ -522,6 +522,18 @@ static void a_job_that_gains_a_volume_runs_beside_its_writer(void **state)
 	assert_string_equal(run_of("tidy")->node, "n2");
 }
 
+static void a_run_that_is_due_during_a_move_waits_for_its_end(void **state)
+{
+	start(job("report", "data"));
+	operation_start(CONTROL_SLOT_MOVE, "n3", ORDER_SEND_LIVE);
+	redeploy("report", 0);
+	assert_says(run_of("report")->status.err, "waiting for the move");
+	assert_ok(request(CONTROL_SLOT_CANCEL, NULL), &last);
+	time_pass(SECOND);
+	assert_string_equal(run_of("report")->node, "n1");
+	assert_int_equal(run_of("report")->status.state, TASK_COMPLETE);
+}
+
 static void a_reader_runs_on_the_volume_of_its_writer_also_after_a_move(void **state)
 {
 	start(reader("nginx", 2, "data"));
@@ -797,6 +809,7 @@ int main(void)
 		SWARM_TEST(a_running_job_delays_a_move_but_not_a_failover),
 		SWARM_TEST(a_job_follows_the_service_whose_host_directory_it_shares),
 		SWARM_TEST(a_job_that_gains_a_volume_runs_beside_its_writer),
+		SWARM_TEST(a_run_that_is_due_during_a_move_waits_for_its_end),
 		SWARM_TEST(a_reader_runs_on_the_volume_of_its_writer_also_after_a_move),
 		SWARM_TEST(readers_that_started_first_join_their_writer),
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
