@@ -87,11 +87,32 @@ static bool bindings_prune(struct controller_sticky *c, const struct controller_
 	return bound;
 }
 
+/*
+ * Returns whether a node still has an unnamed volume of the removed service. Only the facts can
+ * tell the next service to look for it, even if the binding has ended with its other volumes.
+ */
+static bool kept_has_unnamed(const struct store *s, const struct bindings *kept)
+{
+	struct container_spec none = {0};
+	const struct service as = {.spec.task.container = &none, .facts = kept->facts};
+	struct bytes volumes = service_slot_data(s, &as, 1, "");
+	const struct object *report;
+	struct store_walk w;
+	bool ret = false;
+
+	store_walk_kind(&w, s, KIND_NODE_VOLUMES);
+	while (volumes.n && !ret && (report = store_walk_next(&w)))
+		ret = node_volumes_state(s, report->id, &volumes) == VOLUMES_PRESENT;
+	free(volumes.p);
+	return ret;
+}
+
 static void kept_step(struct controller_sticky *c, struct controller_step *step,
 		      const struct bindings *kept)
 {
 	struct bindings *edit = object_clone(&kept->o);
-	bool bound = bindings_prune(c, step, kept->o.id, &edit->status, true, INT64_MAX);
+	bool bound = bindings_prune(c, step, kept->o.id, &edit->status, true, INT64_MAX) ||
+		     kept_has_unnamed(step->store, kept);
 
 	if (bound && !table_equal(&sticky_status_table, &edit->status, &kept->status)) {
 		changes_update(step->out, &kept->o, &edit->o, step->now_ns);
@@ -356,6 +377,8 @@ static void sticky_bindings_event(struct controller *controller, const struct st
 		container_of(controller, struct controller_sticky, controller);
 
 	carrier_note(c, (cur ? cur : old)->o.id, cur ? &cur->status : NULL);
+	if (cur && cur->facts && cur->facts->written.n)
+		(void)idset_add(&c->carriers, cur->o.id);
 	(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
 }
 

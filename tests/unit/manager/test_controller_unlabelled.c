@@ -676,6 +676,25 @@ static void a_move_takes_an_unnamed_volume_along(void **state)
 	assert_string_equal(runs_on("mysql", 1), "n3");
 }
 
+static void a_recreated_service_waits_for_an_unnamed_volume_that_stayed_behind(void **state)
+{
+	auto_free char *name = unnamed_volume_name("mysql", 1, "/var/lib/mysql");
+
+	start_on("n2", plain("worker", 1, "files"));
+	start(plain("mysql", 1, "files"));
+	container_report("mysql", 1, TASK_RUNNING, WRITTEN("/var/lib/mysql"));
+	REPORT("n2", "files", name);
+	remove_service("mysql");
+	work();
+	stalled = ORDER_RETIRE;
+	assert_ok(request_for("worker", CONTROL_SLOT_MOVE, "n3"), &last);
+	time_pass(SECOND);
+	REPORT("n3", "files");
+	assert_string_equal(runs_on("worker", 1), "n3");
+	start(plain("mysql", 1, "files"));
+	assert_says(why_waits("mysql"), "node n2");
+}
+
 static void a_one_off_job_runs_on_the_unnamed_volumes_of_its_service(void **state)
 {
 	struct control_request run = {.op = CONTROL_SERVICE_RUN, .id = TEXT("mysql")};
@@ -819,6 +838,7 @@ int main(void)
 		SWARM_TEST(scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
 		SWARM_TEST(a_move_takes_an_unnamed_volume_along),
+		SWARM_TEST(a_recreated_service_waits_for_an_unnamed_volume_that_stayed_behind),
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
