@@ -1,124 +1,7 @@
 /*
  * Tests that tasks stay with their data without a label, and that tasks without data never wait.
  */
-#include "unit/manager/groups_rig.h"
-
-#include "model/service/service_data.h"
-#include "model/value/one_off.h"
-
-/* ---- Services ---- */
-
-/* Returns a service of the stack without the sticky label. `source` may be a path, or NULL. */
-static struct service *plain(const char *name, uint64_t replicas, const char *source)
-{
-	struct service *s = worker_describe(name, replicas, NULL);
-	struct container_spec *spec = s->spec.task.container;
-
-	strmap_remove(&s->spec.labels, STICKY_LABEL);
-	str_set(&spec->mounts.v[0].source, source);
-	if (!source) {
-		table_done(&mount_table, &spec->mounts.v[--spec->mounts.n]);
-	} else if (source[0] == '/') {
-		str_set(&spec->mounts.v[0].type, "bind");
-	} else {
-		spec->mounts.v[0].volume = xcalloc(1, sizeof(struct mount_volume));
-		strmap_set(&spec->mounts.v[0].volume->labels, LABEL_STACK, "shop");
-	}
-	return s;
-}
-
-static struct service *reader(const char *name, uint64_t replicas, const char *source)
-{
-	struct service *s = plain(name, replicas, source);
-
-	s->spec.task.container->mounts.v[0].read_only = true;
-	return s;
-}
-
-static struct service *job(const char *name, const char *source)
-{
-	struct service *s = plain(name, 1, source);
-
-	table_free(&replicated_mode_table, TAKE_PTR(s->spec.mode.replicated));
-	s->spec.mode.replicated_job = xcalloc(1, sizeof(struct job_mode));
-	return s;
-}
-
-static void start(struct service *s)
-{
-	service_create(s);
-	work();
-	time_pass(SECOND);
-}
-
-/* Starts the service while only `node` takes tasks. */
-static void start_on(const char *node, struct service *s)
-{
-	static const char *const all[] = {"n1", "n2", "n3"};
-
-	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (!str_same(all[i], node))
-			node_availability(c, all[i], AVAILABILITY_PAUSE);
-	start(s);
-	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		node_availability(c, all[i], AVAILABILITY_ACTIVE);
-}
-
-/* Sends the service's specification again with another variable. */
-static void redeploy(const char *name, uint64_t client_run)
-{
-	struct service *s = object_clone(&named(name)->o);
-
-	strs_add(&s->spec.task.container->env, "CHANGED=1");
-	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_UPDATE,
-					       .id = s->o.id,
-					       .version = s->o.version.index,
-					       .client_run = client_run,
-					       .service = &s->spec}),
-		  &last);
-	object_free(&s->o);
-	for (int i = 0; i < 5; i++)
-		time_pass(10 * SECOND);
-}
-
-/* Returns the job's newest task. */
-static const struct task *run_of(const char *name)
-{
-	const struct task *t, *ret = NULL;
-	struct store_walk w;
-
-	for (store_walk_service_tasks(&w, c->store, named(name)->o.id); (t = store_walk_next(&w));)
-		if (!ret || t->o.created > ret->o.created)
-			ret = t;
-	assert_non_null(ret);
-	return ret;
-}
-
-/* Lets the node of the slot's task report this container. */
-static void container_report(const char *name, uint64_t slot, enum task_state state,
-			     struct container_status container)
-{
-	const struct task *t = task_in(c, named(name)->o.id, slot);
-	struct session_report one = {.task = t->o.id,
-				     .status = {.state = state,
-						.timestamp = t->status.timestamp + 1,
-						.container = &container}};
-
-	assert_ok(ask((struct control_request){
-			  .op = CONTROL_TASK_STATUS, .id = t->node, .reports = {&one, 1}}),
-		  &last);
-	work();
-}
-
-#define PATHS(path) ((struct strs){(char *[]){TEXT(path), NULL}, 1})
-#define WRITTEN(path) \
-	((struct container_status){.image_volumes = PATHS(path), .written_volumes = PATHS(path)})
-
-static int swarm_begin(void **state)
-{
-	swarm_start(NULL);
-	return 0;
-}
+#include "unit/manager/unlabelled_rig.h"
 
 /* ---- Named volumes and host directories ---- */
 
@@ -601,57 +484,6 @@ static void replicas_with_unnamed_volumes_come_together_for_their_first_data(voi
 		assert_string_equal(runs_on("web", slot), "n1");
 }
 
-static void data_that_a_task_writes_as_it_exits_keeps_the_slot_on_its_node(void **state)
-{
-	struct container_status written = WRITTEN("/data");
-	struct session_report one = {.status = {.state = TASK_SHUTDOWN, .container = &written}};
-	auto_free char *task = NULL;
-
-	start_on("n2", plain("redis", 1, NULL));
-	container_report("redis", 1, TASK_RUNNING,
-			 (struct container_status){.image_volumes = PATHS("/data")});
-	one.task = task = xstrdup(task_in(c, named("redis")->o.id, 1)->o.id);
-	one.status.timestamp = store_task(c->store, task)->status.timestamp + 1;
-	node_availability(c, "n2", AVAILABILITY_DRAIN);
-	(void)controllers_settle(c);
-	assert_non_null(run_of("redis")->node);
-	assert_string_not_equal(run_of("redis")->node, "n2");
-	assert_ok(ask((struct control_request){
-			  .op = CONTROL_TASK_STATUS, .id = TEXT("n2"), .reports = {&one, 1}}),
-		  &last);
-	time_pass(MINUTE);
-	assert_says(why_waits("redis"), "waiting for node n2");
-	node_availability(c, "n2", AVAILABILITY_ACTIVE);
-	time_pass(MINUTE);
-	assert_string_equal(runs_on("redis", 1), "n2");
-}
-
-static void scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data(void **state)
-{
-	for (uint64_t replicas = 1; replicas <= 2; replicas++) {
-		const char *name = replicas == 1 ? "mysql" : "web";
-		struct container_status written = WRITTEN("/data");
-		struct session_report one = {
-			.status = {.state = TASK_RUNNING, .container = &written}};
-		auto_free char *task = NULL;
-
-		start_on("n1", plain(name, replicas, NULL));
-		container_report(name, 1, TASK_RUNNING,
-				 (struct container_status){.image_volumes = PATHS("/data")});
-		one.task = task = xstrdup(task_in(c, named(name)->o.id, 1)->o.id);
-		one.status.timestamp = store_task(c->store, task)->status.timestamp + 1;
-		service_scale(c, named(name)->o.id, 0);
-		(void)controllers_settle(c);
-		assert_ok(ask((struct control_request){.op = CONTROL_TASK_STATUS,
-						       .id = TEXT("n1"),
-						       .reports = {&one, 1}}),
-			  &last);
-		work();
-		assert_int_equal(service_sticky_mode(named(name)),
-				 replicas == 1 ? STICKY_ALWAYS : STICKY_PREFER);
-	}
-}
-
 static void an_image_without_the_volume_ends_the_wait(void **state)
 {
 	start_on("n2", plain("app", 1, NULL));
@@ -660,71 +492,6 @@ static void an_image_without_the_volume_ends_the_wait(void **state)
 	container_report("app", 1, TASK_RUNNING, (struct container_status){0});
 	node_lose("n2");
 	assert_string_not_equal(runs_on("app", 1), "");
-}
-
-static void a_move_takes_an_unnamed_volume_along(void **state)
-{
-	auto_free char *name = unnamed_volume_name("mysql", 1, "/var/lib/mysql");
-
-	start_on("n2", plain("mysql", 1, NULL));
-	container_report("mysql", 1, TASK_RUNNING, WRITTEN("/var/lib/mysql"));
-	REPORT("n2", name);
-	assert_ok(request_for("mysql", CONTROL_SLOT_MOVE, "n3"), &last);
-	assert_non_null(strmap_get(&data_of("mysql")->volumes, name));
-	time_pass(SECOND);
-	REPORT("n3", name);
-	assert_string_equal(runs_on("mysql", 1), "n3");
-}
-
-static void a_recreated_service_waits_for_an_unnamed_volume_that_stayed_behind(void **state)
-{
-	auto_free char *name = unnamed_volume_name("mysql", 1, "/var/lib/mysql");
-
-	start_on("n2", plain("worker", 1, "files"));
-	start(plain("mysql", 1, "files"));
-	container_report("mysql", 1, TASK_RUNNING, WRITTEN("/var/lib/mysql"));
-	REPORT("n2", "files", name);
-	remove_service("mysql");
-	work();
-	stalled = ORDER_RETIRE;
-	assert_ok(request_for("worker", CONTROL_SLOT_MOVE, "n3"), &last);
-	time_pass(SECOND);
-	REPORT("n3", "files");
-	assert_string_equal(runs_on("worker", 1), "n3");
-	start(plain("mysql", 1, "files"));
-	assert_says(why_waits("mysql"), "node n2");
-}
-
-static void a_one_off_job_runs_on_the_unnamed_volumes_of_its_service(void **state)
-{
-	struct control_request run = {.op = CONTROL_SERVICE_RUN, .id = TEXT("mysql")};
-	struct service *s = plain("mysql", 1, NULL);
-	const struct service *job = NULL, *any;
-	struct store_walk w;
-
-	*LIST_ADD(&s->spec.task.container->mounts) =
-		(struct mount){.type = xstrdup("volume"), .target = xstrdup("/binlog")};
-	start_on("n2", s);
-	container_report(
-		"mysql", 1, TASK_RUNNING,
-		(struct container_status){
-			.image_volumes = PATHS("/var/lib/mysql"),
-			.written_volumes = {
-				(char *[]){TEXT("/var/lib/mysql"), TEXT("/binlog"), NULL}, 2}});
-	assert_refused(ask(run), "a second time");
-	run.one_off = &(struct one_off_request){.command = PATHS("mysqlcheck")};
-	assert_ok(ask(run), &last);
-	work();
-	for (store_walk_kind(&w, c->store, KIND_SERVICE); (any = store_walk_next(&w));)
-		job = any->one_off ? any : job;
-	assert_non_null(job);
-	assert_string_equal(run_of(job->spec.name)->node, "n2");
-	assert_int_equal(job->spec.task.container->mounts.n, 2);
-	LIST_EACH (m, &job->spec.task.container->mounts) {
-		auto_free char *name = unnamed_volume_name("mysql", 1, m->target);
-
-		assert_string_equal(m->source, name);
-	}
 }
 
 static void a_log_is_temporary_unless_it_may_be_that_of_a_database(void **state)
@@ -799,7 +566,6 @@ static void a_writer_waits_if_the_volumes_of_readers_may_have_data(void **state)
 
 int main(void)
 {
-#define SWARM_TEST(name) cmocka_unit_test_setup_teardown(name, swarm_begin, swarm_end)
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_task_with_data_stays_on_its_node_and_waits_for_it),
 		SWARM_TEST(mounts_without_data_bind_nothing),
@@ -834,12 +600,7 @@ int main(void)
 		SWARM_TEST(a_written_unnamed_volume_binds_a_single_replica),
 		SWARM_TEST(unnamed_volumes_without_data_outlast_an_update_but_not_their_node),
 		SWARM_TEST(replicas_with_unnamed_volumes_come_together_for_their_first_data),
-		SWARM_TEST(data_that_a_task_writes_as_it_exits_keeps_the_slot_on_its_node),
-		SWARM_TEST(scaling_replicas_to_zero_does_not_make_their_unnamed_volumes_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
-		SWARM_TEST(a_move_takes_an_unnamed_volume_along),
-		SWARM_TEST(a_recreated_service_waits_for_an_unnamed_volume_that_stayed_behind),
-		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
 		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
 		SWARM_TEST(a_service_waits_for_a_writer_that_its_deployment_has_not_sent),
