@@ -70,7 +70,9 @@ def conda_program(package, program):
     def install(directory):
         if not shutil.which("micromamba"):
             pytest.skip(f"needs micromamba to install {package}")
-        _run("micromamba", "create", "-q", "-y", "-p", directory, "-c", "conda-forge", f"{package}=={version}")
+        with open(CACHE / "micromamba.lock", "w") as lock:  # Its runs share one cache of packages.
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            _run("micromamba", "create", "-q", "-y", "-p", directory, "-c", "conda-forge", f"{package}=={version}")
 
     version = _pin(pins.CONDA, package)
     directory = _cached(f"conda-{package}-{version}", install)

@@ -148,7 +148,8 @@ enum sticky_mode service_sticky_mode(const struct service *svc)
 
 bool unnamed_path_is_temporary(const char *path)
 {
-	static const char *const names[] = {"tmp", "temp", "cache", ".cache", "caches", "scratch", NULL};
+	static const char *const names[] = {"tmp",    "temp",    "cache", ".cache",
+					    "caches", "scratch", NULL};
 	/* Below /var/lib, such a directory may be a database's log of transactions. */
 	static const char *const state[] = {"log", "logs", "run", "lock", NULL};
 	auto_free char *copy = xstrdup(path);

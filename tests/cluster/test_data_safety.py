@@ -154,7 +154,8 @@ def test_a_take_over_does_not_return_to_an_outdated_copy(make_cluster):
 def test_docker_deploys_writers_together_but_not_a_renamed_one(make_cluster, tmp_path):
     def deploy(*names, prune=False):
         """The first two services differ only in their names, and the others have another command."""
-        (file := tmp_path / "compose.json").write_text(json.dumps({"version": "3.9", "volumes": {"data": {}}, "services": {
+        file = tmp_path / "compose.json"
+        file.write_text(json.dumps({"version": "3.9", "volumes": {"data": {}}, "services": {
             name: {"image": IMAGE, "command": ["sleep", "1d" if name in ("db", "twin") else "2d"],
                    "stop_grace_period": "0s", "volumes": ["data:/data"]} for name in names}}))
         subprocess.run(["docker", "-H", f"unix://{swarm.socket('m1')}", "stack", "deploy", "--detach",

@@ -66,7 +66,8 @@ done
 """,
     "app/order": """#!/bin/sh
 printf 'Content-Type: text/plain\\r\\n\\r\\n'
-[ -z "$QUERY_STRING" ] || { psql -qc "insert into orders values ($QUERY_STRING)"; touch /uploads/invoices/$QUERY_STRING; }
+n=$QUERY_STRING
+[ -z "$n" ] || { psql -qc "insert into orders values ($n)"; touch /uploads/invoices/$n; }
 echo orders $(psql -Atc 'select n from orders order by n') invoices $(ls /uploads/invoices) done $(ls /uploads/done)
 """,
     "compose.yaml": COMPOSE,

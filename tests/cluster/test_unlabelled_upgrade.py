@@ -50,7 +50,8 @@ def test_the_upgrade_binds_slots_where_they_run(make_cluster, tmp_path):
         swarm.tool("stop", node)
         swarm.tool("start", node)
     swarm.leader()
-    wait_for("all slots are bound", lambda: bound() == {"shop_db", "shop_unnamed", "shop_reader", "web"}, 60, show=bound)
+    wait_for("all slots are bound", lambda: bound() == {"shop_db", "shop_unnamed", "shop_reader", "web"}, 60,
+             show=bound)
     assert_stays("no task restarts", lambda: running(swarm, "m1", "w1") == before, 3)
     wait_for("the separate copies are reported", lambda: {"shop_reader", "web"} == {
         p["Name"] for p in swarm.get("m1", "/problems")["Problems"] or [] if p["Code"] == "volume-split"}, 60)

@@ -238,7 +238,8 @@ static void resume(struct controllers *c)
 	}
 }
 
-/* Scales the service to one replica, and replaces its labels to disable autoscaling and bindings. */
+/* Scales the service to one replica, and replaces its labels to disable autoscaling and bindings.
+ */
 static void scale_back(struct controllers *c, const char *id)
 {
 	struct service *s = controllers_edit(c, KIND_SERVICE, id);
