@@ -46,6 +46,7 @@ struct backup {
 	struct snapshot *snapshot;
 	struct backup_files files;
 	LIST_OF(struct tool_mount) covers; /* the parts that restic reads in place */
+	char *unsaved;                     /* see struct host_sources */
 	struct strs unchecked; /* the snapshots that are left to forget; the last is a parent */
 	unsigned attempts;     /* snapshots that it has taken */
 	struct cancel cancel;
@@ -73,6 +74,7 @@ static void backup_release(struct job *j)
 {
 	struct backup *b = container_of(j, struct backup, w.job);
 
+	b->unsaved = TAKE_PTR(b->files.sources.unsaved);
 	backup_files_release(&b->files, b->w.dir);
 }
 
@@ -86,7 +88,9 @@ static void backup_on_released(struct job *j)
 	cancel_done(&b->cancel);
 	if (!b->w.err.code)
 		str_set(&b->w.x->result.snapshot, b->saved);
+	str_set(&b->w.x->result.unsaved, b->unsaved);
 	activity_end(b->w.x, b->w.err.code, &b->w.err);
+	free(b->unsaved);
 	free(b->w.dir);
 	free(b->repository_id);
 	free(b->parent);

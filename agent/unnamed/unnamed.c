@@ -67,14 +67,13 @@ struct unnamed_update {
  */
 static int64_t first_start_ns(const struct candidate *v)
 {
-	struct statx_timestamp at;
 	struct statx st;
 
-	if (!v->hostname_path ||
-	    statx(AT_FDCWD, v->hostname_path, 0, STATX_BTIME | STATX_MTIME, &st) < 0)
+	if (!v->hostname_path || statx(AT_FDCWD, v->hostname_path, 0, STATX_BTIME, &st) < 0 ||
+	    !(st.stx_mask & STATX_BTIME))
 		return 0;
-	at = st.stx_mask & STATX_BTIME ? st.stx_btime : st.stx_mtime;
-	return MIN_OF((int64_t)at.tv_sec * NS_PER_SEC + at.tv_nsec, v->started_ns);
+	return MIN_OF((int64_t)st.stx_btime.tv_sec * NS_PER_SEC + st.stx_btime.tv_nsec,
+		      v->started_ns);
 }
 
 static int candidate_check(struct unnamed_update *u, struct candidate *v, struct err *e)

@@ -302,10 +302,6 @@ static int run_writers_check(struct control *c, const struct one_off_request *r,
 			"write to %.100s; give another command, scale the service to 0 first, or "
 			"add the label " STICKY_OVERLAP_LABEL "=true to it",
 			origin->spec.name, m->source);
-	*LIST_ADD(&c->answer->warnings) =
-		xasprintf("the command shares %.100s with a task of service %s: it must not change "
-			  "files that this task uses",
-			  m->source, origin->spec.name);
 	return 0;
 }
 

@@ -152,6 +152,8 @@ static void backup_record(const struct recording *x, struct slot_backup *b)
 	} else {
 		free(b->snapshot);
 		b->snapshot = xstrndup(str_or_empty(x->r->snapshot), ID_HOST_LEN);
+		free(b->unsaved);
+		b->unsaved = x->r->unsaved ? xstrndup(x->r->unsaved, ERR_MSG_MAX) : NULL;
 		b->succeeded = b->started;
 		b->bytes = b->progress.total;
 		b->retries = 0;

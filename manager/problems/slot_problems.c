@@ -147,6 +147,12 @@ static void backup_check(const struct slot_survey *x)
 		slot_report(x, PROBLEM_BACKUP_MISSING, false, "has no backup yet",
 			    xasprintf("Shoal takes the first one as soon as it can%s%s.",
 				      obstacle ? ", but " : "", str_or_empty(obstacle)));
+	if (b && scheduled && b->unsaved)
+		slot_report(x, PROBLEM_BACKUP_MISSING, false, "has files without a backup",
+			    xasprintf("%.300s is another file system below one of its host "
+				      "directories. Mount it into the service separately, so that "
+				      "backups include it.",
+				      b->unsaved));
 	if (b && store_repository(x->store) && backup_is_emptied(b))
 		slot_report(x, PROBLEM_BACKUP_EMPTY, false, "has an empty backup",
 			    xasprintf("Its volumes have no data in snapshot %.8s, which a recovery "

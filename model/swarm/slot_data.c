@@ -120,6 +120,7 @@ static const struct field slot_backup_fields[] = {
 	FIELD_ENUM(T, 44, renewal, NULL, 0, renewal_names),
 	FIELD_BOOL(T, 45, renews, NULL, 0),
 	FIELD_STR(T, 46, filled, NULL, 0),
+	FIELD_STR(T, 90, unsaved, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));

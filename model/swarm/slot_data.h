@@ -142,15 +142,16 @@ struct slot_backup {
 	char *snapshot;    /* of the latest success */
 	int64_t succeeded; /* when the run of that snapshot started */
 	uint64_t bytes;    /* the size of its files */
-	char *filled;      /* the latest snapshot whose files were not all empty, or NULL */
-	int64_t since;     /* the schedule counts from here */
-	uint32_t retries;  /* attempts that remain for the latest scheduled time */
-	bool by_token;     /* a scoped token has requested the latest run, or may have caused it */
-	bool manual;       /* an admin has requested it */
-	bool renews;       /* the latest run gets RESTIC_TAG_RENEWAL */
-	int64_t expected;  /* when the next run was due, as of the latest scheduled one; or 0 */
-	uint32_t early;    /* the consecutive scheduled runs that have come before that time */
-	char *waiting;     /* what the running backup waits for, or NULL */
+	char *unsaved; /* a mount point below a host path that the latest snapshot lacks, or NULL */
+	char *filled;  /* the latest snapshot whose files were not all empty, or NULL */
+	int64_t since; /* the schedule counts from here */
+	uint32_t retries; /* attempts that remain for the latest scheduled time */
+	bool by_token;    /* a scoped token has requested the latest run, or may have caused it */
+	bool manual;      /* an admin has requested it */
+	bool renews;      /* the latest run gets RESTIC_TAG_RENEWAL */
+	int64_t expected; /* when the next run was due, as of the latest scheduled one; or 0 */
+	uint32_t early;   /* the consecutive scheduled runs that have come before that time */
+	char *waiting;    /* what the running backup waits for, or NULL */
 	/* What the latest success and the running backup cover. See volumes_coverage.c. */
 	char *repository;      /* restic's ID */
 	struct strmap covered; /* each volume's hashed creation time, or "" while it is unknown */

@@ -71,21 +71,14 @@ TABLE_DEFINE(volume_orders, volume_orders_fields, TABLE_REST(volume_orders));
 
 #define T struct volume_result
 static const struct field volume_result_fields[] = {
-	FIELD_STR(T, 1, id, NULL, 0),
-	FIELD_U32(T, 2, action, NULL, 0),
-	FIELD_STR(T, 3, slot_id, NULL, 0),
-	FIELD_U32(T, 4, outcome, NULL, 0),
-	FIELD_STR(T, 5, error, NULL, 0),
-	FIELD_OBJ(T, 6, progress, NULL, 0, volume_progress),
-	FIELD_I64(T, 7, stamp, NULL, 0),
-	FIELD_U64(T, 8, age_ms, NULL, 0),
-	FIELD_STR(T, 9, snapshot, NULL, 0),
-	FIELD_STRS(T, 10, kept, NULL, 0),
-	FIELD_BOOL(T, 11, lapsed, NULL, 0),
-	FIELD_U32(T, 15, shutdown, NULL, 0),
-	FIELD_STR(T, 16, last_copy, NULL, 0),
-	FIELD_BOOL(T, 17, final, NULL, 0),
-	FIELD_PTR(T, 30, report, NULL, 0, verification_report),
+	FIELD_STR(T, 1, id, NULL, 0),        FIELD_U32(T, 2, action, NULL, 0),
+	FIELD_STR(T, 3, slot_id, NULL, 0),   FIELD_U32(T, 4, outcome, NULL, 0),
+	FIELD_STR(T, 5, error, NULL, 0),     FIELD_OBJ(T, 6, progress, NULL, 0, volume_progress),
+	FIELD_I64(T, 7, stamp, NULL, 0),     FIELD_U64(T, 8, age_ms, NULL, 0),
+	FIELD_STR(T, 9, snapshot, NULL, 0),  FIELD_STR(T, 90, unsaved, NULL, 0),
+	FIELD_STRS(T, 10, kept, NULL, 0),    FIELD_BOOL(T, 11, lapsed, NULL, 0),
+	FIELD_U32(T, 15, shutdown, NULL, 0), FIELD_STR(T, 16, last_copy, NULL, 0),
+	FIELD_BOOL(T, 17, final, NULL, 0),   FIELD_PTR(T, 30, report, NULL, 0, verification_report),
 };
 #undef T
 TABLE_DEFINE(volume_result, volume_result_fields, TABLE_REST(volume_result));

@@ -109,6 +109,7 @@ struct volume_result {
 	int64_t stamp;
 	uint64_t age_ms;
 	char *snapshot;    /* ORDER_BACKUP: the full ID; `progress.total` is the size */
+	char *unsaved;     /* ORDER_BACKUP: a mount point below a host path that it has left out */
 	struct strs kept;  /* ORDER_INSTALL: the volumes that hold what it replaced */
 	bool lapsed;       /* ORDER_GRANT_LEASE: every grant has expired, and no request has come */
 	uint32_t shutdown; /* of a lease: enum lease_shutdown. The node stores it with the order */

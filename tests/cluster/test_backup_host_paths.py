@@ -100,13 +100,15 @@ def test_a_restore_replaces_directories_files_and_links_and_keeps_the_old_files(
 
 
 def test_a_mount_point_is_restored_in_place_and_mounts_below_it_are_spared(swarm, host):
-    swarm.inside("m1", "sh", "-ec", 'mount -t tmpfs t "$0"; mkdir "$0/below"; mount -t tmpfs t "$0/below"', str(host))
+    swarm.inside("m1", "sh", "-ec", 'mount -t tmpfs t "$0"; mkdir "$0/below" "$0.below"; '
+                 'mount --bind "$0.below" "$0/below"', str(host))
     seen = Path(f"/proc/{swarm.daemon('m1')}/root{host}")
     fill(seen, value="1")
     fill(seen / "below", foreign="1")
     create(swarm, "mounted", bind(host))
     ok(swarm, "m1", "backup", "run", "mounted")
     assert "foreign" not in saved_files(swarm, "mounted")
+    assert f"{host}/below is another file system" in str(swarm.get("m1", "/problems"))
     fill(seen, value="2")
     kept, = restore(swarm, "mounted")
     assert (seen / "value").read_text() == (seen / "below/foreign").read_text() == "1"

@@ -83,7 +83,7 @@ def test_overlaps_need_another_command_or_the_label(make_cluster):
     create(swarm, "--update-order=start-first")
     started(swarm, "m1")
     said = succeed(swarm, "m1", "service", "run", "db", "ls", "/data")
-    assert "lock" in said and "warning: the command shares data" in said
+    assert "lock" in said and "warning" not in said
     succeed(swarm, "m1", "service", "rm", "db")
     create(swarm)
     wait_reason(swarm, "volume-in-use")

@@ -137,7 +137,7 @@ def test_scale_changes_the_number_alone(daemon):
     request = f"POST /services/{SERVICE}/update"
     wanted = service("web2", SERVICE, 5)["Spec"]
     assert plain(daemon.sent(request)) == plain(wanted)
-    assert daemon.query(request) == {"version": "21"}
+    assert daemon.query(request) == {"version": "21", "registryAuthFrom": "spec"}
 
 
 def test_a_rebalance_that_stands_still_is_not_waited_for(daemon):

@@ -160,6 +160,7 @@ def test_a_dangerous_field_needs_its_grant(d, stack, grant):
     field, members = DANGEROUS[grant]
     ci, granted = client(d, stack).request, client(d, stack, grant).request
     plain, spec = spec_of(stack), spec_of(stack, **members)
+    spec["Labels"]["shoal.placement.sticky"] = "false"  # Nobody may rebalance a service with data.
 
     def refused(response):
         assert response.status == 403, response.body

@@ -4,6 +4,7 @@
 #include "agent/mover/files/host_sources.h"
 
 #include <limits.h>
+#include <mntent.h>
 
 #include "agent/engine/engine_volumes.h"
 #include "agent/volume/mount_call.h"
@@ -173,6 +174,39 @@ static int source_add(struct host_sources *s, const struct owned_dir *owned, con
 	return 0;
 }
 
+/* Returns whether the mount point is below a host path, and is neither one itself nor spared. */
+static bool mount_is_unsaved(const struct host_sources *s, const char *point)
+{
+	bool below = false;
+
+	STRS_EACH (dir, &s->spared)
+		if (path_is_within(point, dir))
+			return false;
+	LIST_EACH (path, &s->real) {
+		if (str_same(point, path->value))
+			return false;
+		below |= str_is_set(path->value) && path_is_within(point, path->value);
+	}
+	return below;
+}
+
+/* Notes a file system that the task can write to through a host path, but that no scan enters. */
+static void unsaved_find(struct host_sources *s)
+{
+	static const char *const transient[] = {"tmpfs", "devtmpfs", "overlay", "nsfs",
+						"proc",  "sysfs",    "autofs",  NULL};
+	FILE *f = setmntent("/proc/self/mounts", "re");
+	char line[3 * PATH_MAX];
+	struct mntent m;
+
+	while (f && !s->unsaved && getmntent_r(f, &m, line, sizeof line))
+		if (!str_is_one_of(m.mnt_type, transient) && !hasmntopt(&m, MNTOPT_RO) &&
+		    mount_is_unsaved(s, m.mnt_dir))
+			s->unsaved = xstrdup(m.mnt_dir);
+	if (f)
+		(void)endmntent(f);
+}
+
 int host_sources_find(const struct engine *engine, const struct volume_order *o,
 		      const char *repository, bool restores, struct host_sources *ret,
 		      struct err *e)
@@ -190,6 +224,7 @@ int host_sources_find(const struct engine *engine, const struct volume_order *o,
 		    ((str_is_set(path->value) && volume_device_check(volumes_dir, path, e) < 0) ||
 		     source_add(ret, owned, path->key, restores, e) < 0))
 			return e->code;
+	unsaved_find(ret);
 	return 0;
 }
 
@@ -198,5 +233,6 @@ void host_sources_done(struct host_sources *s)
 	strmap_done(&s->real);
 	strs_done(&s->spared);
 	free(s->spared_dirs.v);
+	free(s->unsaved);
 	*s = (struct host_sources){0};
 }

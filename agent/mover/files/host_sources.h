@@ -22,6 +22,7 @@ struct host_sources {
 	struct strmap real; /* each host path's real path, or "" if there is nothing to save */
 	struct strs spared; /* the real paths of the data root and of a local repository */
 	LIST_OF(struct stat) spared_dirs; /* the same, however a scan reaches them */
+	char *unsaved;                    /* a mount point with files below a host path, or NULL */
 };
 
 /*
