@@ -257,6 +257,8 @@ static bool source_is_lost(const struct store *s)
 
 void check_copy_discard(const struct host *h, const struct copy *c)
 {
+	if (backups.active && !c->data[VOLUME_DATA] && c->data[VOLUME_FILES])
+		return; /* the swarm's setting gives staging a standby too */
 	if (source_is_lost(leader_store()) && source_lost_since &&
 	    history.sim.now > source_lost_since + NOTICE_US)
 		check_fail(CHECK_LOST_COPY,
