@@ -13,10 +13,11 @@
 #include "sim/operator/daemon.h"
 #include "sim/operator/life.h"
 
-#define SETTLE_US (150 * SECOND)   /* for the services to run, or an operation to end */
-#define FAILOVER_US (45 * SECOND)  /* for an automatic failover to end */
-#define LAST_COPY_US (20 * SECOND) /* for the standby to copy a clean stop */
-#define NOTICE_US (90 * SECOND)    /* after which a lasting condition has been checked */
+#define SETTLE_US (150 * SECOND)    /* for the services to run, or an operation to end */
+#define FAILOVER_US (45 * SECOND)   /* for an automatic failover to end */
+#define LAST_COPY_US (20 * SECOND)  /* for the standby to copy a clean stop */
+#define FIRST_DATA_US (10 * SECOND) /* by which the first unnamed data has been reported */
+#define NOTICE_US (90 * SECOND)     /* after which a lasting condition has been checked */
 
 static struct app *const db = &history.apps[APP_DB];
 static struct app *const worker = &history.apps[APP_WORKER];
@@ -633,6 +634,8 @@ static void step_reboot(void)
 		(void)await(writers_have_stopped, random_in(0, 30 * SECOND));
 	if (chance(15))
 		pipeline_run();
+	while (db->image_volume && history.sim.now < FIRST_DATA_US)
+		time_pass(SECOND);
 	(void)host_shut_down(h);
 	pause_up_to(chance(50) ? 2 : 30);
 	if (chance(35))
