@@ -104,9 +104,10 @@ set(SHOAL_TEST_OPTIONS -O0 -U_FORTIFY_SOURCE
 
 # The daemon's code is half of its idle memory, so modules are optimized for size if they run rarely,
 # or spend their time in the kernel and in other programs. A name may also be the first words of files.
+# No program unwinds its own stack, so their unwind tables are only in the debugging information.
 set(SHOAL_SMALL_MODULES builder node
 	agent/audit agent/build agent/dns agent/engine agent/git agent/image agent/mover agent/probe
-	agent/proxy agent/share agent/tool agent/volume
+	agent/proxy agent/share agent/tool agent/unnamed agent/volume
 	agent/container/exec agent/container/files agent/container/logs
 	"agent/container/container_(connect|freeze|lease|orphan|pause|restore|sockets|update|userns)"
 	"agent/container/spec/(cdi|device)" agent/container/mounts/container_view
@@ -152,7 +153,8 @@ function(shoal_optimize_for_size)
 		foreach(module ${SHOAL_SMALL_MODULES})
 			if(path MATCHES "^${module}[/_.]")
 				set_source_files_properties(${source} PROPERTIES
-					COMPILE_OPTIONS $<$<CONFIG:Release>:-Os> SKIP_PRECOMPILE_HEADERS ON)
+					COMPILE_OPTIONS "$<$<CONFIG:Release>:-Os;-fno-asynchronous-unwind-tables>"
+					SKIP_PRECOMPILE_HEADERS ON)
 			endif()
 		endforeach()
 	endforeach()
