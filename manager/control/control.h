@@ -342,6 +342,8 @@ void control_image_keep(struct control *c, const struct service *s, struct servi
 			bool redeploys);
 /* Warns about each place whose data a replacement of a task would lose or could corrupt. */
 void control_volume_warn(struct control *c, const struct service_spec *spec);
+/* Puts the volumes for relative sources back where Docker's client has sent host paths for them. */
+void control_relative_keep(const struct service_spec *old, struct service_spec *to);
 /* Prepares the bindings of `s` for an update to `to`. Refuses one that would split a volume. */
 int control_sticky_update(struct control *c, struct service *s, const struct service_spec *to,
 			  struct err *e);

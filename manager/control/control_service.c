@@ -327,6 +327,8 @@ static int service_spec_update(struct control *c, struct service *s,
 		str_set(&spec.name, s->spec.name);
 	control_image_keep(c, s, &spec, r->no_rerun);
 	auth_keep(c, s, r->auth_before, &spec);
+	if (r->client_run)
+		control_relative_keep(&s->spec, &spec);
 	if (c->restored)
 		service_sticky_keep(s, &spec);
 	if (c->restored || control_protection_is_undone(c, s, r))

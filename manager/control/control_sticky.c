@@ -4,6 +4,7 @@
  * A request that leaves data behind, or gives a task other data than before, gets a warning.
  */
 #include <inttypes.h>
+#include <limits.h>
 #include <string.h>
 
 #include "base/limits/swarm/service.h"
@@ -21,6 +22,7 @@
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
+#include "model/value/relative.h"
 #include "model/value/volume_driver.h"
 #include "scheduler/scheduler.h"
 
@@ -267,8 +269,52 @@ int control_sticky_update(struct control *c, struct service *s, const struct ser
 	return 0;
 }
 
+/* Returns whether the stack got the volume for a relative source that `path` may stand for. */
+static bool volume_stands_for(const char *stack, const char *volume, const char *path)
+{
+	for (const char *at = path; (at = strchr(at, '/')); at++) {
+		auto_free char *above = xasprintf("..%s", at);
+		auto_free char *name = relative_volume_name(stack, at + 1);
+		auto_free char *other = relative_volume_name(stack, above);
+
+		if (str_same(volume, name) || str_same(volume, other))
+			return true;
+	}
+	return false;
+}
+
+void control_relative_keep(const struct service_spec *old, struct service_spec *to)
+{
+	const char *stack = strmap_get(&old->labels, LABEL_STACK);
+
+	if (!stack || !old->task.container || !to->task.container)
+		return;
+	LIST_EACH (m, &to->task.container->mounts)
+		LIST_EACH (had, &old->task.container->mounts) {
+			bool read_only = m->read_only;
+
+			if (!str_same(m->type, "bind") || !m->source || !m->target ||
+			    !mount_is_local_volume(had) || !mount_has_target(had, m->target) ||
+			    strlen(m->source) >= PATH_MAX ||
+			    !volume_stands_for(stack, had->source, m->source))
+				continue;
+			table_done(&mount_table, m);
+			table_copy(&mount_table, m, had);
+			m->read_only = read_only;
+		}
+}
+
 void control_sticky_keep(struct control *c, const struct service *s)
 {
+	/* A renamed service gets other unnamed volumes, as under Compose. */
+	for (size_t i = 0; c->stack && s->facts && i < s->facts->written.n; i++) {
+		auto_free char *name = slot_volume_name(s, 1, &s->facts->written.v[i]);
+
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s leaves data in its unnamed volume %s; another service gets it "
+			"only by mounting that name as an external volume",
+			s->spec.name, str_or_empty(name));
+	}
 	if (service_has_bindings(s) &&
 	    control_feature_need(c, FEATURE_STICKY_BINDINGS, "", NULL) == 0)
 		service_bindings_keep(c->view, s, c->now_ns, c->out);
@@ -314,6 +360,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 	struct bytes data = service_slot_data(s, svc, slot, n->o.id);
 	bool waits = service_sticky_mode(svc) == STICKY_ALWAYS;
 	const struct mount *m = service_data_mount(svc);
+	auto_free char *volume = m ? slot_volume_name(svc, slot, m) : NULL;
 	const char *name = svc->spec.name, *host = hostname_of(n);
 	bool absent = node_volumes_state(s, n->o.id, &data) == VOLUMES_ABSENT;
 	const struct slot_standby *standby;
@@ -342,7 +389,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 		return xasprintf(
 			"node %s has the only current data of %s.%" PRIu64 " (%.200s), which "
 			"cannot run without it. Keep the host's disk until you have %s",
-			host, name, slot, m->source,
+			host, name, slot, volume ? volume : m->source,
 			standby ? "run `shoal service failover`"
 			: d && d->backup && d->backup->succeeded
 				? "run `shoal backup restore`"

@@ -40,7 +40,8 @@ static int service_find(struct control *c, const struct control_request *r,
 		return err_set(
 			e, -EINVAL,
 			"the volumes of service %s cannot be copied: it is global, has no data on "
-			"its nodes, or has the label " STICKY_LABEL " set to false or prefer",
+			"its nodes but in the unnamed volumes of several replicas, or has the "
+			"label " STICKY_LABEL " set to false or prefer",
 			(*ret)->spec.name);
 	return control_feature_need(c, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, e);
 }

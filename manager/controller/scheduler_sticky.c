@@ -222,6 +222,29 @@ static const char *data_advice(const struct store *s, const struct service *svc,
 	return slot_recovery_advice(s, svc, task_data_slot(t));
 }
 
+/* Returns true, and says so, if the slot's node was removed and another one has its volumes. */
+static bool holder_explain(struct controller_step *step, const struct service *svc,
+			   const struct task *t, const char *id)
+{
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, task_data_slot(t));
+	const struct node *n =
+		slot && !store_node(step->store, id)
+			? service_volume_holder(step->store, svc, slot->slot, &slot->seen)
+			: NULL;
+	auto_free char *text = NULL;
+
+	if (!n)
+		return false;
+	text = xasprintf(
+		"waiting for node %s, which has the volumes of this slot: it was removed. Node "
+		"%s has volumes of the same name. If it is that host, run `shoal service bind "
+		"%s.%" PRIu64 " %s`. %s",
+		id, node_id_name(step->store, n->o.id), svc->spec.name, slot->slot,
+		node_id_name(step->store, n->o.id), data_advice(step->store, svc, t, id));
+	task_explain(step, t, REASON_STICKY_NODE, text);
+	return true;
+}
+
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
 			      const struct service *svc, const struct task *t, const char *id,
 			      const char *why)
@@ -496,6 +519,7 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 	}
 	if (!always && (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))
 		return false;
-	node_wait_explain(c, step, svc, t, id, buf_text(&why));
+	if (!holder_explain(step, svc, t, id))
+		node_wait_explain(c, step, svc, t, id, buf_text(&why));
 	return true;
 }

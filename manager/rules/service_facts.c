@@ -208,14 +208,23 @@ void service_facts_assume(const struct store *s, struct service *edit)
 bool service_may_read_data(const struct service *svc)
 {
 	SERVICE_MOUNTS_EACH (m, svc)
-		if (m->read_only && mount_is_local_volume(m))
+		if (m->read_only && (mount_is_local_volume(m) ||
+				     (str_same(m->type, "bind") && !path_is_system(m->source))))
 			return service_has_slots(svc) && stack_of_member(&svc->o);
 	return false;
 }
 
+static bool service_sees_writes(const struct service *svc, const struct mount *writer)
+{
+	SERVICE_MOUNTS_EACH (m, svc)
+		if (mount_sees_writes(m, writer))
+			return true;
+	return false;
+}
+
 /*
- * Returns whether another service of the stack keeps data in a volume that this one reads. The data
- * outlasts its writer, so the result stays the same while no service writes to the volume.
+ * Returns whether another service of the stack keeps data in a volume or directory that this one
+ * reads. The data outlasts its writer, so the result stays the same while no service writes to it.
  */
 static bool service_reads_data(const struct store *s, const struct service *svc)
 {
@@ -231,8 +240,7 @@ static bool service_reads_data(const struct store *s, const struct service *svc)
 		if (str_same(other->o.id, svc->o.id))
 			continue;
 		SERVICE_MOUNTS_EACH (m, other) {
-			if (m->read_only || !mount_is_local_volume(m) ||
-			    !service_mounts_source(svc, m->source))
+			if (!service_sees_writes(svc, m))
 				continue;
 			if (service_mount_stores_data(other, m) &&
 			    service_sticky_mode(other) == STICKY_ALWAYS)

@@ -15,7 +15,7 @@ void service_facts_record(const struct store *s, const struct task *t,
 struct mount_facts *service_facts_derive(const struct store *s, const struct service *svc);
 /* Returns whether the two are equal. Either may be NULL. */
 bool mount_facts_equal(const struct mount_facts *a, const struct mount_facts *b);
-/* Returns whether the service is in a stack, and mounts a local volume read-only. */
+/* Returns whether the service is in a stack, and mounts a local volume or directory read-only. */
 bool service_may_read_data(const struct service *svc);
 /* Records whether a new service that may read data has arrived before any of its volumes. */
 void service_facts_begin(const struct store *s, struct service *svc);

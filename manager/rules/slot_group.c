@@ -18,7 +18,8 @@
 
 static bool service_can_share(const struct service *svc)
 {
-	return (service_local_volume(svc) || service_data_mount(svc)) &&
+	return (service_local_volume(svc) || service_data_mount(svc) ||
+		(svc->facts && svc->facts->reads)) &&
 	       service_sticky_mode(svc) == STICKY_ALWAYS;
 }
 
@@ -202,7 +203,8 @@ bool services_share_directory(const struct service *a, const struct service *b)
 		    strstr(m->source, "{{"))
 			continue;
 		SERVICE_MOUNTS_EACH (o, b)
-			if (service_mount_stores_data(b, o) && mounts_share_data(m, o))
+			if ((o->read_only || service_mount_stores_data(b, o)) &&
+			    mount_sees_writes(o, m))
 				return true;
 	}
 	return false;
@@ -218,10 +220,14 @@ static uint64_t partner_of(struct slot_ref r, const struct service *other)
 	struct slot_ref partner = {other, (r.slot - 1) % replicas + 1};
 
 	if (partner.slot == r.slot)
-		return slots_share_volume(r, partner) || services_share_directory(r.svc, other)
+		return slots_share_volume(r, partner) || services_share_directory(r.svc, other) ||
+				       services_share_directory(other, r.svc)
 			       ? partner.slot
 			       : 0;
-	return !service_is_spread(r.svc) && slot_writes_for(partner, r) ? partner.slot : 0;
+	return !service_is_spread(r.svc) && (slot_writes_for(partner, r) ||
+					     services_share_directory(other, r.svc))
+		       ? partner.slot
+		       : 0;
 }
 
 const struct sticky_slot *replica_first_bound(const struct service *svc)

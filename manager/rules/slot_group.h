@@ -41,7 +41,7 @@ bool slot_is_follower(struct slot_ref r);
 bool service_replicas_share(const struct service *svc);
 /* Returns the service's lowest slot that has a node, or NULL. */
 const struct sticky_slot *replica_first_bound(const struct service *svc);
-/* Returns whether both services write to one host directory, or one writes within the other's. */
+/* Returns whether `a` writes to a host directory that `b` mounts, wholly or in part. */
 bool services_share_directory(const struct service *a, const struct service *b);
 /* Returns whether an affinity rule keeps the two services' tasks on different nodes. */
 bool services_avoid_each_other(const struct service *a, const struct service *b);

@@ -318,6 +318,14 @@ bool mounts_share_data(const struct mount *a, const struct mount *b)
 	       (path_below(x, y) || path_below(y, x));
 }
 
+bool mount_sees_writes(const struct mount *reader, const struct mount *writer)
+{
+	struct mount writable = *reader; /* shallow copy */
+
+	writable.read_only = false;
+	return mounts_share_data(&writable, writer);
+}
+
 bool mount_has_target(const struct mount *m, const char *path)
 {
 	return path_is(str_or_empty(m->target), path);

@@ -42,6 +42,8 @@ bool path_is_system(const char *path);
 const char *mount_host_path(const struct mount *m);
 /* Returns whether two mounts with expanded sources can write to the same files on one node. */
 bool mounts_share_data(const struct mount *a, const struct mount *b);
+/* Likewise, but `reader` may be read-only. */
+bool mount_sees_writes(const struct mount *reader, const struct mount *writer);
 /* Returns whether the mount's target is `path`, with or without a final slash. */
 bool mount_has_target(const struct mount *m, const char *path);
 /* Returns whether the mount is a writable anonymous local volume. Each task gets a new one. */

@@ -2,6 +2,7 @@
  * Tests that tasks stay with their data without a label, and that tasks without data never wait.
  */
 #include "unit/manager/unlabelled_rig.h"
+#include "model/value/relative.h"
 
 /* ---- Named volumes and host directories ---- */
 
@@ -503,6 +504,47 @@ static void a_log_is_temporary_unless_it_may_be_that_of_a_database(void **state)
 	assert_false(unnamed_path_is_temporary("/catalog"));
 }
 
+static void the_readers_of_a_host_directory_run_beside_its_writer(void **state)
+{
+	start_on("n2", plain("app", 1, "/srv/shop/uploads"));
+	start(reader("nginx", 3, "/srv/shop/uploads"));
+	start(reader("other", 2, "/srv/shop/manuals"));
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_string_equal(runs_on("nginx", slot), "n2");
+	assert_null(named("other")->sticky);
+}
+
+static void a_waiting_task_names_the_node_that_has_joined_again_with_its_volume(void **state)
+{
+	REPORT("n1", "data");
+	node_lose("n1");
+	controllers_delete(c, KIND_NODE, "n1");
+	REPORT("n3", "data");
+	time_pass(MINUTE);
+	assert_says(why_waits("db"), "If it is that host, run `shoal service bind db.1 n3`");
+}
+
+static void docker_keeps_the_volume_that_a_relative_source_has_become(void **state)
+{
+	static const char *const paths[] = {"/home/ada/shop/data", "/home/ada/shop/other"};
+	auto_free char *volume = relative_volume_name("shop", "data");
+
+	start(plain("app", 1, volume));
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+		struct service *s = plain("app", 1, paths[i]);
+
+		assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_UPDATE,
+						       .id = named("app")->o.id,
+						       .version = named("app")->o.version.index,
+						       .client_run = 7,
+						       .service = &s->spec}),
+			  &last);
+		assert_string_equal(service_data_mount(named("app"))->source,
+				    i ? paths[i] : volume);
+		object_free(&s->o);
+	}
+}
+
 static void the_names_of_unnamed_volumes_never_change(void **state)
 {
 	auto_free char *name = unnamed_volume_name("shop_db", 1, "/var/lib/mysql/");
@@ -602,6 +644,9 @@ int main(void)
 		SWARM_TEST(replicas_with_unnamed_volumes_come_together_for_their_first_data),
 		SWARM_TEST(an_image_without_the_volume_ends_the_wait),
 		SWARM_TEST(a_log_is_temporary_unless_it_may_be_that_of_a_database),
+		SWARM_TEST(the_readers_of_a_host_directory_run_beside_its_writer),
+		SWARM_TEST(a_waiting_task_names_the_node_that_has_joined_again_with_its_volume),
+		SWARM_TEST(docker_keeps_the_volume_that_a_relative_source_has_become),
 		SWARM_TEST(the_names_of_unnamed_volumes_never_change),
 		SWARM_TEST(a_service_waits_for_a_writer_that_its_deployment_has_not_sent),
 		SWARM_TEST(a_writer_starts_on_volumes_that_its_deployments_readers_have_created),

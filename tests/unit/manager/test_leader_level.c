@@ -3,6 +3,7 @@
  */
 #include "manager/member/leader_level.h"
 
+#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 #include "model/wire/stack_request.h"
 #include "unit/manager/controllers.h"
@@ -51,6 +52,13 @@ static void every_label_with_a_level_is_refused_below_it(void **state)
 		if (!level)
 			continue;
 		strmap_set(labels, l->name, "1");
+		if (labels_need_data_defaults(
+			    labels)) { /* without these, it needs the latest level */
+			strmap_set(labels, STICKY_LABEL, "true");
+			strmap_set(labels,
+				   strstr(l->name, BACKUP_LABEL) ? BACKUP_LABEL : STANDBY_LABEL,
+				   "1");
+		}
 		assert_needs(level, (struct control_request){.service = &spec, .secret = &secret},
 			     l->name);
 		assert_needs(level, (struct control_request){.stack = &stack, .secret = &secret},
