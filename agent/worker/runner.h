@@ -34,9 +34,9 @@ struct runner_state {
 	int64_t finished_ns;       /* wall clock */
 	const struct port_status *ports;  /* ports published on this node, or NULL */
 	const struct strs *image_volumes; /* see struct container_status; or NULL */
-	const struct strs *written_volumes, *network_mounts; /* likewise */
-	const char *listened;                                /* likewise */
-	bool local_volumes;                                  /* likewise */
+	const struct strs *written_volumes, *network_mounts, *disk_mounts; /* likewise */
+	const char *listened;                                              /* likewise */
+	bool local_volumes;                                                /* likewise */
 	const char *doing; /* a progress message, during a slow preparation */
 	bool downloading;  /* with `doing`: the image's download has grown */
 };

@@ -37,7 +37,7 @@ struct watch {
 	bool keeps_unnamed;
 	LIST_OF(struct watched_volume) volumes;
 	struct strs unclassified; /* the targets that may be on no local disk */
-	struct strs written, network;
+	struct strs written, network, disk;
 	int64_t checked_exit_ns; /* the time of the exit that a pass has followed */
 	uint64_t files;          /* that the latest pass has read */
 	struct err err;          /* of the latest pass */
@@ -71,6 +71,7 @@ static void watch_closed(uv_handle_t *timer)
 	strs_done(&w->unclassified);
 	strs_done(&w->written);
 	strs_done(&w->network);
+	strs_done(&w->disk);
 	free(w->container);
 	free(w->stack);
 	free(w->mark);
@@ -166,8 +167,12 @@ static void mounts_classified(void *arg, const struct strs *found, bool complete
 
 	STRS_EACH (target, found)
 		finding_add(w, &w->network, target);
-	if (complete)
+	if (complete) {
+		STRS_EACH (target, &w->unclassified)
+			if (!strs_has(found, target))
+				finding_add(w, &w->disk, target);
 		strs_done(&w->unclassified);
+	}
 	w->next++;
 	pass_continue(w);
 }
@@ -355,6 +360,8 @@ void task_volumes_describe(const struct task_volumes *all, const struct containe
 		return;
 	state->written_volumes = &w->written;
 	state->network_mounts = &w->network;
+	if (c->started_ns) /* a missing source also counts as local */
+		state->disk_mounts = &w->disk;
 	if (exit_is_unchecked(w, c))
 		state->running = state->releasing = true;
 }

@@ -120,7 +120,8 @@ static bool mounts_note(struct work *work, const struct runner_state *state)
 	struct container_status *c = status_of(work)->container;
 	bool changed = c && paths_merge(&c->written_volumes, state->written_volumes);
 
-	return (c && paths_merge(&c->network_mounts, state->network_mounts)) || changed;
+	changed |= c && paths_merge(&c->network_mounts, state->network_mounts);
+	return (c && paths_merge(&c->disk_mounts, state->disk_mounts)) || changed;
 }
 
 /* Returns whether the status has changed. A new daemon knows fewer ports at first. */

@@ -3,6 +3,8 @@
  */
 #include "manager/rules/service_facts.h"
 
+#include <string.h>
+
 #include "base/limits/swarm/service.h"
 #include "base/str.h"
 #include "manager/rules/service_sticky.h"
@@ -19,7 +21,7 @@ bool task_status_has_facts(const struct task_status *status)
 	const struct container_status *c = status->container;
 
 	return c && (c->local_volumes || c->image_volumes.n || c->written_volumes.n ||
-		     c->network_mounts.n);
+		     c->network_mounts.n || c->disk_mounts.n);
 }
 
 /* Returns whether the task has an unnamed volume that its node keeps for the slot's next task. */
@@ -94,6 +96,55 @@ static void unnamed_learn(const struct service *svc, const struct task *t,
 	}
 }
 
+static bool mount_is_among(const struct mount *m, const struct strs *targets)
+{
+	STRS_EACH (target, targets)
+		if (mount_has_target(m, target))
+			return true;
+	return false;
+}
+
+/* Returns whether a task of the service's present template has had the mount on a local disk. */
+static bool mount_was_on_disk(const struct store *s, const struct service *svc,
+			      const struct mount *m)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
+		if (t->template_version == svc->template_version && t->status.container &&
+		    mount_is_among(m, &t->status.container->disk_mounts))
+			return true;
+	return false;
+}
+
+static void shared_forget(struct mount_facts *facts, const char *source)
+{
+	struct strs others = {0};
+
+	STRS_EACH (shared, &facts->shared)
+		if (strcmp(shared, source) != 0)
+			strs_add(&others, shared);
+	strs_done(&facts->shared);
+	facts->shared = others;
+}
+
+/* If tasks disagree about a source, it counts as local, so that what they write there is kept. */
+static void shared_learn(const struct store *s, const struct service *svc,
+			 const struct container_spec *spec, const struct container_status *c,
+			 struct mount_facts *facts)
+{
+	LIST_EACH (m, &spec->mounts) {
+		if (!mount_stores_data(m) || !service_mounts_source(svc, m->source))
+			continue;
+		if (mount_is_among(m, &c->disk_mounts))
+			shared_forget(facts, m->source);
+		else if (mount_is_among(m, &c->network_mounts) &&
+			 !strs_has(&facts->shared, m->source) && !mount_was_on_disk(s, svc, m))
+			strs_add(&facts->shared, m->source);
+	}
+}
+
 static void task_learn(const struct store *s, const struct service *svc, const struct task *t,
 		       const struct task_status *status, struct mount_facts *facts)
 {
@@ -104,12 +155,7 @@ static void task_learn(const struct store *s, const struct service *svc, const s
 		return;
 	if (svc->spec.mode.replicated && !label_is(&svc->spec.labels, STICKY_LABEL, "false"))
 		unnamed_learn(svc, t, spec, status, facts);
-	STRS_EACH (target, &status->container->network_mounts)
-		LIST_EACH (m, &spec->mounts)
-			if (mount_stores_data(m) && mount_has_target(m, target) &&
-			    service_mounts_source(svc, m->source) &&
-			    !strs_has(&facts->shared, m->source))
-				strs_add(&facts->shared, m->source);
+	shared_learn(s, svc, spec, status->container, facts);
 }
 
 static struct mount_facts *facts_copy(const struct service *svc)

@@ -32,6 +32,7 @@ static const struct field container_status_fields[] = {
 	FIELD_BOOL(T, 7, local_volumes, NULL, 0),
 	FIELD_STRS(T, 8, written_volumes, NULL, 0),
 	FIELD_STRS(T, 9, network_mounts, NULL, 0),
+	FIELD_STRS(T, 10, disk_mounts, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(container_status, container_status_fields, TABLE_REST(container_status));

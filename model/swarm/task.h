@@ -49,6 +49,7 @@ struct container_status {
 	bool local_volumes;          /* it mounts volumes, and none of them is a plugin's */
 	struct strs written_volumes; /* the paths of its slot's unnamed volumes that hold data */
 	struct strs network_mounts;  /* the targets of writable mounts that are on no local disk */
+	struct strs disk_mounts;     /* those of its other writable mounts, once it has started */
 	struct table_rest *rest;
 };
 extern const struct table container_status_table;

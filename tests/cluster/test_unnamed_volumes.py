@@ -210,6 +210,24 @@ def test_only_mounts_on_a_local_disk_keep_a_task_on_its_node(make_cluster, tmp_p
             t["Status"].get("Reason") for t in swarm.tasks("m1", "pool", running=False)])
 
 
+def test_a_directory_that_is_no_longer_on_a_network_file_system_keeps_its_task(make_cluster, tmp_path):
+    (tmp_path / "share").symlink_to("remote")
+    (tmp_path / "local").mkdir()
+    with NetworkMount(tmp_path / "remote", "fuse.sshfs"):
+        swarm = make_cluster(1, 1)
+        succeed(swarm, "m1", "node", "update", "--availability=pause", "m1")
+        succeed(swarm, "m1", "service", "create", "--quiet", "--no-resolve-image", "--name=app", "--update-monitor=1ms",
+                f"--mount=type=bind,source={tmp_path}/share,target=/m", "--stop-grace-period=0s", IMAGE)
+        assert "app" not in succeed(swarm, "m1", "service", "data")
+        (tmp_path / "share").unlink()
+        (tmp_path / "share").symlink_to("local")
+        update(swarm, "app", "--force")
+        succeed(swarm, "m1", "node", "update", "--availability=active", "m1")
+        succeed(swarm, "m1", "node", "update", "--availability=drain", "w1")
+        wait_for("app waits", lambda: "sticky-node" in [
+            t["Status"].get("Reason") for t in swarm.tasks("m1", "app", running=False)])
+
+
 def test_an_unnamed_volume_is_moved_and_restored_like_a_named_one(make_cluster):
     swarm = make_cluster(1, 1)
     Repository(swarm.base).create().enable(swarm)

@@ -230,6 +230,21 @@ static void a_directory_on_a_network_file_system_binds_nothing(void **state)
 	assert_string_not_equal(runs_on("app", 1), "n2");
 }
 
+static void a_directory_that_one_replica_has_on_a_local_disk_binds_the_slots(void **state)
+{
+	const struct container_status remote = {.network_mounts = PATHS("/data0")};
+
+	start_on("n2", plain("app", 2, "/mnt/share"));
+	container_report("app", 1, TASK_RUNNING, remote);
+	container_report("app", 2, TASK_RUNNING,
+			 (struct container_status){.disk_mounts = PATHS("/data0")});
+	container_report("app", 1, TASK_RUNNING, remote);
+	node_state(c, "n2", NODE_DOWN);
+	time_pass(6 * SECOND);
+	assert_string_equal(runs_on("app", 2), "");
+	assert_string_equal(sticky_node(named("app")->sticky, 2), "n2");
+}
+
 static void a_task_waits_if_its_constraints_exclude_its_volume(void **state)
 {
 	struct service *s = plain("app", 1, "files");
@@ -623,6 +638,7 @@ int main(void)
 		SWARM_TEST(a_node_that_refuses_the_first_task_does_not_keep_the_slot),
 		SWARM_TEST(a_node_that_refuses_a_later_task_keeps_the_slot),
 		SWARM_TEST(a_directory_on_a_network_file_system_binds_nothing),
+		SWARM_TEST(a_directory_that_one_replica_has_on_a_local_disk_binds_the_slots),
 		SWARM_TEST(a_task_waits_if_its_constraints_exclude_its_volume),
 		SWARM_TEST(only_constraints_that_exclude_each_other_give_two_services_two_volumes),
 		SWARM_TEST(an_external_volume_is_found_beside_another_stack),
