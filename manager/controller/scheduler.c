@@ -233,12 +233,14 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 	auto_free const char **nodes = xcalloc(n, sizeof(char *));
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	size_t placed = nodes_choose(c, step, g, tasks[0], n, nodes, &why);
+	const struct service *svc = placed ? NULL : store_service(step->store, tasks[0]->service);
+	bool one_by_one = !placed && (p->has_held || (svc && service_is_sticky(svc)));
 
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
 		task_assign(c, step, tasks[i], nodes[i], scheduler_given(c->s, i));
 		choice_log(c, step, tasks[i], nodes[i], i);
 	}
-	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
+	for (size_t i = 0; one_by_one && i < n && controller_fits(step, start); i++)
 		if (p->has_held || task_is_tied(step, tasks[i]))
 			task_explain(step, tasks[i], scheduler_refusal(c->s), buf_text(&why));
 	if (placed == 0 && !p->has_held) /* otherwise the rest are explained in a later step */

@@ -130,9 +130,10 @@ bool service_is_spread(const struct service *svc)
 
 enum sticky_mode service_sticky_mode(const struct service *svc)
 {
+	const struct container_spec *c = svc->spec.task.container;
 	const struct mount_facts *facts = svc->facts;
 
-	if (strmap_get(&svc->spec.labels, STICKY_LABEL))
+	if ((!facts && !(c && c->mounts.n)) || strmap_get(&svc->spec.labels, STICKY_LABEL))
 		return sticky_mode_of(&svc->spec.labels);
 	if (!service_has_slots(svc))
 		return STICKY_OFF;
