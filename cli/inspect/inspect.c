@@ -150,7 +150,7 @@ static int standbys_show(struct cli *c, const struct service *svc, struct buf *r
 	buf_adds(ret, "Standby copies:\n");
 	LIST_EACH (v, &slots.list) {
 		buf_addf(ret, " Slot %" PRIu64 ":\t", v->d.slot);
-		if (v->standby_age)
+		if (v->d.standby && v->standby_age)
 			buf_addf(ret, "on %s, %s old\n", slot_view_node(v, v->d.standby->node),
 				 age_text(v->standby_age).text);
 		else
