@@ -39,6 +39,9 @@ static void foreign_writer_warn(struct control *c, const struct service_spec *sp
 	const struct service *other;
 	struct store_search w;
 
+	/* The job of `service run` is confined to the node of its service's data. */
+	if (spec->mode.replicated_job && service_has_one_node(c->view, &spec->task))
+		return;
 	store_search_start(&w, c->view, store_range_all(KIND_SERVICE, INDEX_STICKY));
 	while (mounts_local_volume(&spec->task) && (other = store_search_next(&w))) {
 		const struct node *n =
