@@ -19,10 +19,13 @@ PAGE = TOP / "docs/deploying/backups.md"
 
 def test_the_guide_works_as_printed(make_cluster, reader):
     swarm = make_cluster(1, 3)
+    photos = swarm.base / "srv/photos"
+    kept_name = re.sub(r"[-_]", lambda found: f"-{ord(found[0]):02x}", str(photos)).replace("/", "_")
 
     def localized(text):
         return (text.replace("s3:https://s3.example.com/backups", str(swarm.base / "repository"))
-                .replace("node2", "w1").replace("node3", "w2"))
+                .replace("node2", "w1").replace("node3", "w2")
+                .replace("/srv/", f"{photos.parent}/").replace("_srv_photos", kept_name))
 
     def use(node):
         reader.enter = [str(TOOL), "--dir", str(swarm.dir), "in", node]
@@ -62,7 +65,7 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     reader.prepare("mv new-password password")
     sql("drop table orders")
     follow("backup restore")
-    restore_from = commands.pop(0)  # Its services would appear in the output of the later commands.
+    later, commands = commands[:2], commands[2:]  # Their services would appear in the output of the other commands.
     assert sql("select sum(id) from orders") == "500500"
     use("w3")
     follow("backup rebuild")
@@ -95,6 +98,13 @@ def test_the_guide_works_as_printed(make_cluster, reader):
             shoal service create --quiet --name ${{name}}_db \\
                 --stop-grace-period 0s --mount source=${{name}}_data,target=/data {IMAGE}
         done
-        shoal backup run prod_db""")
-    commands.append(restore_from)
+        shoal backup run prod_db
+        mkdir -p {photos} && touch {photos}/cat.jpg
+        shoal service create --quiet --name photos \\
+            --stop-grace-period 0s --mount type=bind,source={photos},target=/data {IMAGE}
+        shoal backup run photos
+        rm {photos}/cat.jpg""")
+    commands = later
+    follow("backup restore --yes photos.1")
+    assert (photos / "cat.jpg").exists()
     follow("backup restore --yes staging_db --from")
