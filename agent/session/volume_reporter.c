@@ -56,6 +56,11 @@ static struct sticky_volumes *volumes_digest(int status, const struct volumes *f
 		sticky_creation_add(ret, v->name, v->created_ns);
 		if (with_options)
 			sticky_digest_add(&ret->names, options);
+		if (3 * n < LIMIT_NODE_VOLUMES && volume_options_are_remote(&v->options)) {
+			auto_free char *remote = xasprintf(VOLUME_REMOTE_ENTRY, v->name);
+
+			sticky_digest_add(&ret->names, remote);
+		}
 	}
 	if (with_options)
 		sticky_digest_add(&ret->names, VOLUME_OPTIONS_REPORTED);

@@ -17,6 +17,7 @@
 #include "model/service/volume_mark.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
+#include "model/value/volume_driver.h"
 
 #define NAMED_NODES 3 /* nodes that an explanation lists */
 
@@ -177,6 +178,33 @@ static bool copy_is_taken(const struct controller_step *step, const struct servi
 	return ret;
 }
 
+/* Returns whether the nodes have the service's volumes on a network file system, and so the same.
+ */
+static bool copies_are_remote(const struct store *s, const struct service *svc,
+			      const struct slot_copies *copies)
+{
+	struct bytes entries = {0};
+
+	SERVICE_MOUNTS_EACH (m, svc) {
+		auto_free char *entry = NULL;
+
+		if (!service_mount_stores_data(svc, m))
+			continue;
+		entry = xasprintf(VOLUME_REMOTE_ENTRY, m->source);
+		sticky_digest_add(&entries, entry);
+	}
+	LIST_EACH (node, &copies->nodes) {
+		struct bytes lacking = sticky_digest_select(
+			&entries, node_volumes_reported(s, (*node)->o.id), false);
+
+		free(lacking.p);
+		if (lacking.n)
+			entries.n = 0;
+	}
+	free(entries.p);
+	return entries.n > 0;
+}
+
 /* Returns the only node with the data of an unbound slot, or NULL. Sets `why` if it must wait. */
 static const char *copy_choose(const struct controller_step *step, const struct service *svc,
 			       const struct task *t, struct buf *why)
@@ -197,6 +225,8 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 			       node_id_name(step->store, copies.silent->o.id));
 	} else if (n == 1) {
 		ret = copies.nodes.v[0]->o.id;
+	} else if (n && copies_are_remote(step->store, svc, &copies)) {
+		ret = NULL; /* any node will do, and the first task's report ends the binding */
 	} else if (n && !svc->sticky->fresh) {
 		(void)buf_adds(why, "several nodes have volumes of this slot: ");
 		copies_list(step->store, &copies, why);

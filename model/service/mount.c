@@ -208,14 +208,25 @@ int mount_check(const struct mount *m, struct err *e)
 	return bind ? bind_check(m, e) : volume ? volume_check(m, e) : tmpfs_check(m, e);
 }
 
+/* Returns whether the option `o` of a volume has this item. `d` may be NULL. */
+static bool volume_has_flag(const struct driver *d, const char *flag)
+{
+	const size_t n = strlen(flag);
+
+	for (const char *at = d ? strmap_get(&d->options, "o") : NULL; at; at = strchr(at, ',')) {
+		at += *at == ',';
+		if (strncmp(at, flag, n) == 0 && (!at[n] || at[n] == ','))
+			return true;
+	}
+	return false;
+}
+
+/* No task can store data in a volume that is read-only by its options. */
 static bool volume_is_local(const struct driver *d)
 {
-	static const char *const elsewhere[] = {"nfs", "cifs", "smb", "ceph", "gluster", "tmpfs"};
-	const char *type = d ? str_or_empty(strmap_get(&d->options, "type")) : "";
-
-	for (size_t i = 0; i < ARRAY_LEN(elsewhere); i++)
-		if (strncmp(type, elsewhere[i], strlen(elsewhere[i])) == 0)
-			return false;
+	if (d && (volume_options_are_remote(&d->options) || volume_has_flag(d, "ro") ||
+		  str_same(strmap_get(&d->options, "type"), "tmpfs")))
+		return false;
 	return !d || !str_is_set(d->name) || strcmp(d->name, "local") == 0;
 }
 
@@ -292,10 +303,8 @@ bool mount_stores_data(const struct mount *m)
 const char *mount_host_path(const struct mount *m)
 {
 	const struct driver *d = mount_is_local_volume(m) && m->volume ? m->volume->driver : NULL;
-	auto_free char *options =
-		d ? xasprintf(",%s,", str_or_empty(strmap_get(&d->options, "o"))) : NULL;
 
-	if (options && (strstr(options, ",bind,") || strstr(options, ",rbind,")))
+	if (volume_has_flag(d, "bind") || volume_has_flag(d, "rbind"))
 		return strmap_get(&d->options, "device");
 	return str_same(m->type, "bind") ? m->source : NULL;
 }

@@ -35,3 +35,14 @@ char *volume_options_entry(const char *name, const struct strmap *options)
 		(void)buf_addf(&text, "%s=%s\n", o->key, o->value);
 	return xstrdup(buf_text(&text));
 }
+
+bool volume_options_are_remote(const struct strmap *options)
+{
+	static const char *const types[] = {"nfs", "cifs", "smb", "ceph", "gluster"};
+	const char *type = strmap_get(options, "type");
+
+	for (size_t i = 0; type && i < ARRAY_LEN(types); i++)
+		if (strncmp(type, types[i], strlen(types[i])) == 0)
+			return true;
+	return false;
+}

@@ -22,3 +22,7 @@ bool volume_driver_equal(const char *a, const char *b);
 #define VOLUME_OPTIONS_REPORTED "\n"
 /* Returns the entry for a volume with these options. The caller frees it. */
 char *volume_options_entry(const char *name, const struct strmap *options);
+/* The format of the further entry that a volume on a network file system has, from its name. */
+#define VOLUME_REMOTE_ENTRY "%s\n\n"
+/* Returns whether a local volume with these options is on a network file system. */
+bool volume_options_are_remote(const struct strmap *options);

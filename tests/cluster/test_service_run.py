@@ -93,10 +93,10 @@ def test_a_daemon_crash_repeats_neither_the_task_nor_its_output(swarm, node):
 @pytest.mark.slow
 @pytest.mark.parametrize("args, status, text", [
     (["shop_web", "/missing"], 127, "/missing"),
-    (["--timeout=1s", "shop_web"], 125, "exceeded its timeout"),
+    (["--timeout=1s", "shop_web", "sleep", "1000"], 125, "exceeded its timeout"),
     (["--timeout=0s", "shop_web"], 125, "positive"),
     (["--image=", "shop_web"], 125, "--image is empty"),
-    (["--image=NOT VALID", "--no-resolve-image", "shop_web"], 125, "Image"),
+    (["--image=NOT VALID", "--no-resolve-image", "shop_web", "true"], 125, "Image"),
     (["absent"], 125, "not found"),
 ])
 def test_a_failure_names_its_cause(swarm, args, status, text):

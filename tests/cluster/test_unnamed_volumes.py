@@ -210,6 +210,24 @@ def test_only_mounts_on_a_local_disk_keep_a_task_on_its_node(make_cluster, tmp_p
             t["Status"].get("Reason") for t in swarm.tasks("m1", "pool", running=False)])
 
 
+def test_a_task_does_not_wait_because_all_nodes_have_its_nfs_volume(make_cluster):
+    swarm = make_cluster(1, 1)
+    for node in swarm.nodes:
+        succeed(swarm, node, "volume", "create", "--opt=type=nfs", "--opt=o=addr=127.0.0.1", "--opt=device=:/x", "nfs")
+        succeed(swarm, node, "volume", "create", "disk")
+        succeed(swarm, node, "volume", "create", "last")
+        succeed(swarm, node, "volume", "rm", "last")  # The node reports a removal at once.
+
+    def first_task(name):
+        succeed(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", f"--name={name}",
+                f"--mount=source={name},target=/m", IMAGE)
+        return lambda: (swarm.tasks("m1", name, running=False) or [{"Status": {}}])[0]
+
+    local, remote = first_task("disk"), first_task("nfs")
+    wait_for("the local volume is ambiguous", lambda: "several nodes" in local()["Status"].get("Err", ""))
+    wait_for("the other task has a node", lambda: remote().get("NodeID"))
+
+
 def test_a_directory_that_is_no_longer_on_a_network_file_system_keeps_its_task(make_cluster, tmp_path):
     (tmp_path / "share").symlink_to("remote")
     (tmp_path / "local").mkdir()

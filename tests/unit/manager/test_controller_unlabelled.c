@@ -245,6 +245,16 @@ static void a_directory_that_one_replica_has_on_a_local_disk_binds_the_slots(voi
 	assert_string_equal(sticky_node(named("app")->sticky, 2), "n2");
 }
 
+static void a_network_volume_that_each_node_has_makes_no_task_wait(void **state)
+{
+	REPORT("n1", "share", "share\n\n", "disk");
+	REPORT("n2", "share", "share\n\n", "disk", "disk\n\n");
+	start(plain("app", 1, "share"));
+	assert_string_not_equal(runs_on("app", 1), "");
+	start(plain("other", 1, "disk"));
+	assert_says(why_waits("other"), "several nodes have volumes of this slot");
+}
+
 static void a_task_waits_if_its_constraints_exclude_its_volume(void **state)
 {
 	struct service *s = plain("app", 1, "files");
@@ -638,6 +648,7 @@ int main(void)
 		SWARM_TEST(a_node_that_refuses_the_first_task_does_not_keep_the_slot),
 		SWARM_TEST(a_node_that_refuses_a_later_task_keeps_the_slot),
 		SWARM_TEST(a_directory_on_a_network_file_system_binds_nothing),
+		SWARM_TEST(a_network_volume_that_each_node_has_makes_no_task_wait),
 		SWARM_TEST(a_directory_that_one_replica_has_on_a_local_disk_binds_the_slots),
 		SWARM_TEST(a_task_waits_if_its_constraints_exclude_its_volume),
 		SWARM_TEST(only_constraints_that_exclude_each_other_give_two_services_two_volumes),
