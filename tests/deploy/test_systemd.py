@@ -262,7 +262,8 @@ def test_a_long_shutdown_lets_the_managers_replace_only_tasks_without_a_volume(s
     manager.sh(f"shoal swarm init --advertise-addr {manager.address}")
     worker.sh(f"shoal swarm join --token {manager.sh('shoal swarm join-token -q worker')} {manager.address}:2377")
     manager.sh("shoal node update --availability pause s1")
-    for name, options in ("db", "--mount src=data,dst=/data"), ("web", ""):
+    # Both write their events to a directory of the host, which is no data.
+    for name, options in ("db", "--mount src=data,dst=/data"), ("web", "--label shoal.placement.sticky=false"):
         application(worker, name)
         manager.sh(f"shoal service create -q --no-resolve-image --name {name} --restart-delay 0s {OPTIONS} {options} "
                    f"{application(manager, name)}")
