@@ -24,7 +24,6 @@
 #include "agent/mover/mover.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/network/network.h"
-#include "agent/network/network_exposure.h"
 #include "agent/network/overlay/target_ports.h"
 #include "agent/probe/probe.h"
 #include "agent/proxy/proxy.h"
@@ -39,7 +38,7 @@
 #include "net/firewall/nft.h"
 #include "runtime/container/shim/shim_client.h"
 #include "model/swarm/proxy.h"
-#include "model/wire/exposure.h"
+#include "model/wire/blocked_proxy.h"
 #include "runtime/image/store/store.h"
 
 #define ID_FILE_MAX 128
@@ -364,7 +363,6 @@ void engine_info(struct engine *engine, struct engine_info *ret)
 				    .id = engine->id,
 				    .labels = &engine->labels,
 				    .warnings = &engine->warnings,
-				    .bypassed = network_bypassed(engine),
 				    .volume_drivers = engine_volume_drivers(engine),
 				    .generic = engine->config.generic};
 	containers_count(engine, ret);

@@ -183,6 +183,14 @@ daemon_holds_data() {
 	[ -e /var/lib/shoal/engine.lock ] && ! flock --nonblock /var/lib/shoal/engine.lock true
 }
 
+# Fails if the host's firewall would close a port that is in use once the unpacked package's daemon runs.
+ports_check() {
+	findings=$(/usr/bin/shoald --check 2>&1 | grep -A1 --no-group-separator '^error  *firewall ') || return 0
+	printf '%s\n' "$findings" >&2
+	die "the previous daemon keeps running, because ports that are in use would close. Follow the remedies above before" \
+		"the next reboot, and then run dpkg --configure shoal, or with rpm, systemctl restart shoald"
+}
+
 # Sets up an unpacked package; $1 is "install" or "upgrade". What an operator has stopped or disabled stays so. A daemon
 # that does not start does not fail the package manager's transaction.
 package_configure() {
@@ -201,6 +209,7 @@ package_configure() {
 		if systemctl --quiet is-active shoald.service || systemctl --quiet is-failed shoald.service ||
 			[ "$(systemctl show --property=SubState --value shoald.service)" = auto-restart ] ||
 			{ { [ "$1" = install ] || [ ! -e /run/shoal ]; } && systemctl --quiet is-enabled shoald.service; }; then
+			[ "$1" = install ] || ports_check
 			daemon_restart || say "cannot start shoald; containers keep running. See: journalctl -u shoald"
 		fi
 	fi
@@ -280,8 +289,12 @@ forget_passes() { # what lets containers pass other firewalls' FORWARD chains
 	for program in iptables ip6tables; do
 		for side in --src-group --dst-group; do
 			"$program" -w 5 -D FORWARD -m devgroup "$side" "$group" -j ACCEPT 2>/dev/null || true
+			"$program" -w 5 -D FORWARD -m devgroup "$side" "$group" -j SHOAL-FORWARD 2>/dev/null || true
 		done
+		{ "$program" -w 5 -F SHOAL-FORWARD && "$program" -w 5 -X SHOAL-FORWARD; } 2>/dev/null || true
+		"$program" -w 5 -X DOCKER-USER 2>/dev/null || true # unless it has rules, or dockerd uses it
 	done
+	tc filter delete dev lo egress pref 29544 2>/dev/null || true # net/firewall/admission.c
 }
 
 forget_mesh() { # the policy rules of the routing mesh and of source routing

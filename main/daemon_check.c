@@ -10,7 +10,7 @@
 #include "agent/container/spec/subordinate_ids.h"
 #include "agent/probe/check.h"
 #include "base/mem.h"
-#include "main/daemon_exposure.h"
+#include "main/daemon_firewall.h"
 #include "main/daemon_programs.h"
 
 #define COLUMNS "%-8s %-17s"
@@ -65,7 +65,7 @@ int daemon_check(const struct daemon_options *o, const struct err *failure)
 	finding_print(counts, &configuration);
 	daemon_programs_check(o, &check);
 	host_check_run(&check);
-	daemon_exposure_check(o, &check);
+	daemon_firewall_check(o, &check);
 	printf("\n%s (errors: %u, warnings: %u, skipped: %u).\n",
 	       counts[FINDING_ERROR]     ? "Shoal cannot run on this host"
 	       : counts[FINDING_SKIPPED] ? "The check is incomplete, but found nothing fatal"

@@ -10,7 +10,6 @@
 
 #include "base/limits/network/network.h"
 #include "base/mem.h"
-#include "net/firewall/bypassed.h"
 #include "net/firewall/listing.h"
 #include "net/firewall/verdict.h"
 #include "net/inspect.h"
@@ -166,11 +165,12 @@ static unsigned group_of(const struct survey *s, const char *device)
 
 static void inbound_examine(const struct survey *s, const struct net_inbound *c)
 {
-	bool early =
-		!c->out || (chain_has(s, "hook", "prerouting") &&
-			    json_integer_value(json_object_get(s->chain, "prio")) <= DNAT_PRIORITY);
+	bool admits = c->needs_admission && chain_has(s, "hook", "input");
+	bool early = !c->out || admits ||
+		     (chain_has(s, "hook", "prerouting") &&
+		      json_integer_value(json_object_get(s->chain, "prio")) <= DNAT_PRIORITY);
 	const struct verdict_packet p = {.in = c->in,
-					 .out = c->out,
+					 .out = admits ? NULL : c->out,
 					 .in_group = group_of(s, c->in),
 					 .out_group = group_of(s, c->out),
 					 .ipv6 = c->at.family == AF_INET6,
@@ -192,7 +192,7 @@ static void inbound_examine(const struct survey *s, const struct net_inbound *c)
 					 *c->in ? c->in : "any interface");
 	auto_free char *replies = xasprintf("the replies to %s", what);
 
-	if (!c->out)
+	if (!c->out || admits)
 		(void)packet_examine(s, p, what, NULL, NULL);
 	else if (!forward_examine(s, &p, c->out, what))
 		(void)forward_examine(s, &back, c->out, replies);
@@ -248,7 +248,6 @@ int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, stru
 	s.rules = rules;
 	if (rc == 0)
 		ruleset_survey(&s);
-	d->bypassed = net_bypassed_nftables(rules);
 	json_decref(rules);
 	fd_close_at(&s.nl);
 	return rc < 0 ? err_wrap(e, "cannot read the host's firewall rules") : 0;
@@ -269,5 +268,5 @@ int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bri
 	}
 	strs_done(&d.drops);
 	strs_done(&d.may_drop);
-	return rc < 0 ? rc : (int)d.bypassed;
+	return rc;
 }

@@ -23,6 +23,7 @@ struct net_inbound {
 	const char *protocol;
 	struct net_ip at, to; /* the destination before and after translation */
 	uint16_t at_port, to_port;
+	bool needs_admission; /* it passes the input chains first (net/firewall/admission.h) */
 };
 
 /* The traffic to check, and the results. The caller frees those with strs_done(). */
@@ -33,14 +34,10 @@ struct net_diagnosis {
 	LIST_OF(struct net_inbound) inbound;
 	struct strs drops;    /* a sentence for each chain that certainly drops some of it */
 	struct strs may_drop; /* the same for each chain that may */
-	unsigned bypassed;    /* enum net_bypassed, for nftables only */
 };
 
 /* Evaluates the foreign filter chains. Reads the whole ruleset, which takes a few milliseconds. */
 int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, struct err *e);
-/*
- * Appends a warning to `ret` for each certain drop of the bridges' or the tunnels' traffic. Returns
- * net_diagnosis.bypassed, or -errno.
- */
+/* Appends a warning to `ret` for each certain drop of the bridges' or the tunnels' traffic. */
 int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bridges, size_t count,
 			  struct net_tunnels tunnels, struct strs *ret, struct err *e);

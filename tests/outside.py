@@ -267,6 +267,11 @@ def ufw_root():
     return _debian_13_root("ufw")
 
 
+def firewalld_root():
+    """Returns a directory with Debian 13's firewalld and all that it needs, to run it in with chroot."""
+    return _debian_13_root("firewalld", dependencies=True)
+
+
 def traefik():
     return conda_program("traefik", "traefik")
 

@@ -42,6 +42,7 @@ DEBIAN_13 = {
     "docker.io": "26.1",
     "haproxy": "3.0",
     "libbz2-1.0": "1.0",
+    "firewalld": "2.3",
     "libcurl4t64": "8.14",
     "libisal2": "2.31",
     "liblzma5": "5.8",

@@ -330,7 +330,6 @@ struct engine_info {
 	size_t running, paused, stopped, total;
 	const struct strs *labels;
 	const struct strs *warnings;
-	const char *bypassed; /* names the firewalls that published ports bypass, or is NULL */
 	const struct generics *generic;    /* resources that tasks can reserve; may be NULL */
 	const struct strs *volume_drivers; /* "local" and the plugins; may be NULL */
 };

@@ -13,6 +13,7 @@
 #include "base/limits/network/network.h"
 #include "base/log.h"
 #include "net/bridge/rules.h"
+#include "net/firewall/admission.h"
 #include "net/firewall/foreign_firewall.h"
 #include "net/firewall/nft.h"
 
@@ -143,6 +144,17 @@ void network_flows_forget(struct networks *nets)
 	net_op_start(nets, NULL, &r->op);
 }
 
+/* The table and the later changes of its ports must agree on whether there is a firewall. */
+static void rewrite_fill(struct net_op *op)
+{
+	struct networks *nets = op->nets;
+
+	if (nets->rules.firewall_found && !nets->host.firewalled)
+		nets->rules.due.forward = true;
+	op->host.firewalled = nets->host.firewalled = nets->rules.firewall_found;
+	restore_fill(op);
+}
+
 static void rules_restore_start(struct networks *nets)
 {
 	struct restore *r = xcalloc(1, sizeof *r);
@@ -153,7 +165,7 @@ static void rules_restore_start(struct networks *nets)
 	k->due.own = k->check = k->outdated = false;
 	if (!r->if_broken)
 		k->faults = nft_faults();
-	r->op.fill = restore_fill;
+	r->op.fill = r->if_broken ? restore_fill : rewrite_fill;
 	r->op.run = rules_restore_run;
 	r->op.end = restore_end;
 	net_op_start_first(nets, &r->op);
@@ -292,11 +304,20 @@ void network_rules_renew(struct networks *nets)
 	network_rules_schedule(nets);
 }
 
+void network_rules_firewall_found(struct networks *nets)
+{
+	log_info("networks: the host's firewall now decides who reaches published ports");
+	nets->rules.firewall_found = true;
+	network_rules_renew(nets);
+}
+
 void network_rules_open(struct networks *nets)
 {
 	struct rules_state *k = &nets->rules;
 	struct err e = ERR_INIT;
 
+	/* This precedes all of our rules, so that no port is open for a moment after a reboot. */
+	nets->host.firewalled = k->firewall_found = net_host_has_firewall(&nets->host);
 	network_rules_schedule(nets);
 	if (net_watch_open(&nets->host, &k->watch, &e) < 0) {
 		log_warn("networks: %s; restart shoald if its firewall rules are flushed",

@@ -6,7 +6,6 @@
  * program changes the ruleset.
  */
 #include "agent/engine/engine_proxy.h"
-#include "agent/network/network_exposure.h"
 #include "agent/network/networks.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
@@ -18,7 +17,6 @@
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/network.h"
 #include "base/log.h"
-#include "net/firewall/bypassed.h"
 #include "net/firewall_diagnose.h"
 
 struct diagnosis {
@@ -30,7 +28,6 @@ struct diagnosis {
 	bool probe; /* probe the kernel's features too */
 	struct net_features features;
 	struct strs found;
-	unsigned legacy;
 	struct net_prefix *routes;
 	size_t n_routes;
 };
@@ -45,7 +42,6 @@ static void diagnosis_run(struct net_op *op)
 		log_info("networks: %s", err_text(&e));
 	}
 	(void)net_host_subnets(&op->host, &l->routes, &l->n_routes, &e);
-	l->legacy = net_bypassed_legacy(op->host.netns_fd);
 	op->job.status = net_firewall_diagnose(&op->host, l->bridges, l->n, l->tunnels, &l->found,
 					       &op->job.err);
 }
@@ -56,7 +52,6 @@ static void diagnosis_end(struct net_op *op)
 	struct network_warnings *w = &op->nets->warnings;
 
 	w->checking = false;
-	op->nets->maintenance.legacy = l->legacy;
 	free(w->routes);
 	w->routes = l->routes;
 	w->n_routes = l->n_routes;
@@ -73,7 +68,6 @@ static void diagnosis_end(struct net_op *op)
 				log_warn("networks: %s", text + strlen("WARNING: "));
 		strs_done(&w->blocks);
 		w->blocks = l->found;
-		w->bypassed = (unsigned)op->job.status;
 	}
 	w->checks++;
 	free(l->bridges);
@@ -158,7 +152,6 @@ void network_warnings(struct engine *engine, struct strs *ret)
 {
 	const struct network_warnings *w = &engine_networks_of(engine)->warnings;
 
-	network_exposure_warnings(engine, ret);
 	for (size_t i = 0; i < NET_FEATURES_BASIC; i++) {
 		const struct net_feature_info *f = &net_feature_infos[i];
 

@@ -28,6 +28,8 @@ void network_rules_retry(struct networks *nets);
 /* These implement the hooks of the same names in struct networks_hooks. */
 void network_rules_schedule(struct networks *nets);
 void network_rules_renew(struct networks *nets);
+/* Lets the host's firewall decide on published ports, until the host reboots without one. */
+void network_rules_firewall_found(struct networks *nets);
 
 /* Deletes the conntrack entries of flows that began while the firewall rules were missing. */
 void network_flows_forget(struct networks *nets);

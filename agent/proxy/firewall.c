@@ -1,7 +1,7 @@
 /*
  * Checks whether the host's firewall blocks the proxy's ports.
  *
- * Unlike published ports, they are ordinary sockets of the host. The check runs when the listeners,
+ * The check runs when the listeners,
  * the settings or the nftables rules change. It is also repeated periodically, because nothing
  * reports changes of iptables-legacy or of the host's addresses.
  */

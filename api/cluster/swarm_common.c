@@ -10,6 +10,7 @@
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
+#include "api/published_ports.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "model/wire/error_code.h"
@@ -87,6 +88,8 @@ struct call_wait {
 	bool barrier; /* a read barrier must pass before `ready` is called */
 	void (*ready)(struct api_req *r, struct manager *m);
 	struct control_request *request; /* executed once there is a leader */
+	struct engine_ports ports;
+	struct control_answer *answer; /* while those ports are checked */
 };
 
 static void wait_free(void *state)
@@ -94,6 +97,8 @@ static void wait_free(void *state)
 	struct call_wait *w = state;
 
 	table_free(&control_request_table, w->request);
+	table_free(&control_answer_table, w->answer);
+	free(w->ports.v);
 	free(w);
 }
 
@@ -129,15 +134,10 @@ static void answer_write(const struct call_wait *w, const struct control_answer 
 	strs_done(&shown.warnings);
 }
 
-static void control_finished(void *arg, int status, const struct control_answer *answer,
-			     const struct err *e)
+static void answer_send(const struct call_wait *w, const struct control_answer *answer)
 {
-	struct call_wait *w = arg;
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	if (!api_pending_end(w->r, status, e))
-		return;
-	w->r->recorded = answer->recorded;
 	if (w->write)
 		answer_write(w, answer, &json);
 	else if (answer->warnings.n)
@@ -146,6 +146,54 @@ static void control_finished(void *arg, int status, const struct control_answer 
 		api_reply_json(w->r, w->status, &json);
 	else
 		api_reply_empty(w->r, w->status);
+}
+
+static void ports_checked(void *arg, const struct strs *closed)
+{
+	struct call_wait *w = arg;
+
+	STRS_EACH (text, closed)
+		strs_add(&w->answer->warnings, text);
+	answer_send(w, w->answer);
+}
+
+static void control_finished(void *arg, int status, const struct control_answer *answer,
+			     const struct err *e)
+{
+	struct call_wait *w = arg;
+	const struct api_swarm *swarm = w->r->ctx;
+
+	if (!api_pending_end(w->r, status, e))
+		return;
+	w->r->recorded = answer->recorded;
+	if (w->ports.n && engine_closed_ports(swarm->engine, &w->ports, ports_checked, w))
+		w->answer = table_dup(&control_answer_table, answer);
+	else
+		answer_send(w, answer);
+}
+
+/*
+ * Lists the ports of a service that is created or deployed. An edit of its stored specification,
+ * such as scaling, counts only if it changes them.
+ */
+static void ports_note(struct call_wait *w, const struct store *store,
+		       const struct control_request *request)
+{
+	const struct api_swarm *swarm = w->r->ctx;
+	const struct service_spec *spec = request->service;
+	const struct object *o;
+
+	if ((request->op != CONTROL_SERVICE_CREATE && request->op != CONTROL_SERVICE_UPDATE) ||
+	    !spec || !spec->endpoint || !swarm->engine || !engine_has_firewall(swarm->engine))
+		return;
+	if (request->force &&
+	    access_resolve(w->r->token, store, KIND_SERVICE, request->id, &o, NULL) == 0) {
+		const struct endpoint_spec *old = ((const struct service *)o)->spec.endpoint;
+
+		if (old && table_equal(&endpoint_spec_table, old, spec->endpoint))
+			return;
+	}
+	api_service_ports(spec, store_cluster(store), &w->ports);
 }
 
 struct manager_call *api_control_send(struct api_req *r, struct manager *m,
@@ -189,6 +237,7 @@ void api_control(struct api_req *r, const struct control_request *request, int s
 	w = wait_new(r);
 	w->status = status;
 	w->write = write;
+	ports_note(w, manager_store(m), request);
 	if (manager_readable(m, NULL) == 0) {
 		api_pending_set(r, api_control_send(r, m, request, control_finished, w));
 		return;

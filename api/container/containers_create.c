@@ -11,6 +11,7 @@
 #include "agent/engine/engine_update.h"
 #include "api/call.h"
 #include "api/container/containers.h"
+#include "api/published_ports.h"
 #include "base/mem.h"
 #include "model/audit/changes.h"
 #include "model/value/endpoint_options.h"
@@ -304,11 +305,29 @@ static int create_read(struct api_req *r, struct container_create *ret)
 	return rc;
 }
 
+struct creation {
+	struct api_req *r;
+	char *id;
+};
+
+static void creation_reply(void *arg, const struct strs *closed_ports)
+{
+	auto_free struct creation *c = arg;
+	auto_free char *id = c->id;
+	struct strs *all = api_req_state(c->r);
+
+	STRS_EACH (text, closed_ports)
+		strs_add(all, text);
+	api_reply_table(c->r, 201, &created_view_table, &(struct created_view){id, *all});
+}
+
 static void containers_created(void *arg, int status, const struct container *c,
 			       const struct strs *warnings, const struct err *e)
 {
 	struct api_req *r = arg;
 	struct strs *all = api_req_state(r);
+	struct engine_ports ports = {0};
+	struct creation *made;
 
 	if (status < 0) {
 		api_reply_error(r, e);
@@ -317,7 +336,11 @@ static void containers_created(void *arg, int status, const struct container *c,
 	containers_subject_set(r, c);
 	for (size_t i = 0; warnings && i < warnings->n; i++)
 		strs_add(all, warnings->v[i]);
-	api_reply_table(r, 201, &created_view_table, &(struct created_view){c->id, *all});
+	made = xmemdup(&(struct creation){r, xstrdup(c->id)}, sizeof *made);
+	api_container_ports(&c->host, &ports);
+	if (!engine_closed_ports(r->ctx, &ports, creation_reply, made))
+		creation_reply(made, &(struct strs){0});
+	free(ports.v);
 }
 
 void container_create_handler(struct api_req *r)

@@ -14,6 +14,7 @@
 #include "agent/engine/engine_images.h"
 #include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_usage.h"
+#include "agent/engine/engine_firewall.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -139,7 +140,8 @@ struct info_view {
 		*version;
 	int64_t n_cpu, memory;
 	struct registry_config registry;
-	char *runtimes, *runtime, *init, *commit, *index, *firewall, *bypassed;
+	char *runtimes, *runtime, *init, *commit, *index, *firewall;
+	bool host_firewall;
 	bool debug;
 	struct info_swarm swarm;
 };
@@ -190,7 +192,7 @@ static const struct field info_view_fields[] = {
 	FIELD_BOOL(T, 0, no, "ExperimentalBuild", 0),
 	FIELD_STR(T, 0, version, "ServerVersion", 0),
 	FIELD_RAW(T, 0, firewall, "FirewallBackend", FIELD_OMIT),
-	FIELD_STR(T, 0, bypassed, "BypassedFirewall", FIELD_OMIT),
+	FIELD_BOOL(T, 0, host_firewall, "HostFirewall", FIELD_OMIT),
 	FIELD_RAW(T, 0, runtimes, "Runtimes", 0),
 	FIELD_STR(T, 0, runtime, "DefaultRuntime", 0),
 	FIELD_OBJ(T, 0, swarm, "Swarm", 0, info_swarm),
@@ -410,7 +412,7 @@ static void info_reply(void *arg, const struct strs *devices)
 			   engine_file_system_name(i.data_root));
 	v.driver_status = driver;
 	v.firewall = r->minor >= 49 ? (char *)"{\"Driver\":\"nftables\"}" : NULL;
-	v.bypassed = (char *)i.bypassed;
+	v.host_firewall = engine_has_firewall(swarm->engine);
 	v.time = now;
 	v.os = os ? os : (char *)"Linux";
 	v.os_version = os_version;

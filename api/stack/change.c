@@ -1,6 +1,7 @@
 /*
  * Handlers that deploy, roll back and remove a stack. See change.h.
  */
+#include "api/published_ports.h"
 #include "api/stack/change.h"
 
 #include <string.h>
@@ -56,7 +57,7 @@ static void change_gone(struct api_req *r)
 
 	if (c->waiter) {
 		stack_wait_cancel(c->waiter);
-	} else if (c->awaits_copies) {
+	} else if (c->awaits_copies || c->checks_ports) {
 		c->cancelled = true;
 	} else if (c->reader || c->plan) {
 		compose_reader_cancel(TAKE_PTR(c->reader));
@@ -237,6 +238,39 @@ static void change_plan(struct stack_change *c, struct manager *m,
 	plan_run(plan, manager_world(m), change_planned, c);
 }
 
+static void change_follow(void *arg, const struct strs *closed_ports)
+{
+	struct stack_change *c = arg;
+
+	STRS_EACH (text, closed_ports)
+		*LIST_ADD(&c->reading.warnings) =
+			(struct compose_message){.message = xstrdup(text)};
+	if (c->wait && !c->cancelled)
+		stack_wait_start(c);
+	else
+		stack_result_reply(c, NULL, NULL);
+}
+
+static void ports_checked(void *arg, const struct strs *closed)
+{
+	((struct stack_change *)arg)->checks_ports = false;
+	change_follow(arg, closed);
+}
+
+/* Returns whether it has begun to look for closed ports, after which change_follow() is called. */
+static bool ports_check(struct stack_change *c)
+{
+	const struct api_swarm *swarm = c->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	struct engine_ports ports = {0};
+
+	LIST_EACH (spec, &c->request.content.services)
+		api_service_ports(spec, m ? store_cluster(manager_store(m)) : NULL, &ports);
+	c->checks_ports = ports.n && engine_closed_ports(c->engine, &ports, ports_checked, c);
+	free(ports.v);
+	return c->checks_ports;
+}
+
 static void change_committed(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e)
 {
@@ -248,10 +282,8 @@ static void change_committed(void *arg, int status, const struct control_answer 
 	if (!stack_result_accept(c, answer->stack))
 		return;
 	logins_wipe(c);
-	if (c->wait)
-		stack_wait_start(c);
-	else
-		stack_result_reply(c, NULL, NULL);
+	if (!ports_check(c))
+		change_follow(c, &(struct strs){0});
 }
 
 static void change_send(void *arg, int status, const struct control_answer *answer,

@@ -69,6 +69,7 @@ struct stack_change {
 	struct compose_source source; /* a request's, until it has been read */
 	struct compose_packed packed; /* see ship.h */
 	bool awaits_copies;           /* stack_files_replicate() is waiting */
+	bool checks_ports;            /* engine_closed_ports() is running */
 	struct compose_call *reader;
 	struct compose_reading reading; /* collects all errors and warnings */
 

@@ -264,7 +264,7 @@ int check_services(struct migration *m, struct err *e)
 		if (v->phase > MOVE_COPYING || doc_find(m->shoal.services, "Spec.Name", v->name))
 			continue;
 		ports_check(m, v);
-		check_exposure(m, v);
+		check_firewall(m, v);
 		if (image_check(m, v, e) < 0)
 			return e->code;
 		/* A plan stops at its first error, so each service gets one of its own. */

@@ -159,7 +159,7 @@ json_int_t volume_size(const struct host *h, const char *name);
 
 /* check*.c: these report findings. They fail only if a daemon cannot be asked. */
 void check_sockets(struct migration *m);
-void check_exposure(struct migration *m, const struct move *v);
+void check_firewall(struct migration *m, const struct move *v);
 int check_swarm(struct migration *m, struct err *e);
 int check_services(struct migration *m, struct err *e);
 int check_storage(struct migration *m, struct err *e);

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "model/value/labels.h"
-#include "model/wire/exposure.h"
 #include "model/wire/frontend.h"
 #include "model/wire/publish_on.h"
 #include "model/wire/service_policy.h"
@@ -131,7 +130,6 @@ void control_ports_opened_warn(struct control *c, const struct service *old,
 			       const struct service_spec *spec)
 {
 	CLEANUP(strs_done) struct strs opened = {0};
-	struct exposure list = {0};
 
 	if (!spec->endpoint || task_spec_on_host(&spec->task))
 		return;
@@ -148,8 +146,7 @@ void control_ports_opened_warn(struct control *c, const struct service *old,
 						     ? xasprintf("%u/%s", port.published, protocol)
 						     : xasprintf("any/%s", protocol);
 	}
-	exposure_add(&list, EXPOSURE_MESH, spec->name, &opened);
-	if (list.text)
+	if (opened.n)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("this update opens restricted ports to everyone: %s. To keep "
 				  "them restricted, "
@@ -157,6 +154,5 @@ void control_ports_opened_warn(struct control *c, const struct service *old,
 				  "; for `docker stack "
 				  "deploy`, which ignores the addresses in `ports`, write it in "
 				  "deploy.labels",
-				  list.text);
-	free(list.text);
+				  opened.v[0]);
 }

@@ -14,7 +14,6 @@
 #include "base/mem.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/disk_pressure.h"
-#include "model/wire/exposure.h"
 
 #define LIFE_LEFT_SHARE 10 /* nodes renew long before a tenth of the lifetime is left */
 
@@ -170,15 +169,9 @@ void node_warnings_report(const struct store *s, const struct node *n, const str
 	char key[32];
 
 	for (size_t i = 0; i < warnings->n && i < LIMIT_NODE_FINDINGS; i++) {
-		auto_free char *ports = NULL;
-		const char *remedy = exposure_split(warnings->v[i], &ports);
-		auto_free char *text = warning_join(remedy ? ports : warnings->v[i]);
-		struct problem_draft d = {.code = remedy ? PROBLEM_PORTS_EXPOSED
-							 : PROBLEM_NODE_WARNING,
-					  .object = &n->o,
-					  .key = key,
-					  .message = text,
-					  .advice = remedy};
+		auto_free char *text = warning_join(warnings->v[i]);
+		struct problem_draft d = {
+			.code = PROBLEM_NODE_WARNING, .object = &n->o, .key = key, .message = text};
 		unsigned alike = 0;
 
 		if (strncmp(d.message, prefix, sizeof prefix - 1) == 0)
@@ -187,9 +180,6 @@ void node_warnings_report(const struct store *s, const struct node *n, const str
 		for (size_t j = 0; j < i; j++)
 			alike += hashes[j] == hashes[i];
 		(void)snprintf(key, sizeof key, "%08" PRIx32 "-%u", hashes[i], alike);
-		problem_report(sink, &d,
-			       remedy ? "Published ports can bypass the firewall of %s"
-				      : "Node %s has a warning",
-			       problem_node_name(s, n).text);
+		problem_report(sink, &d, "Node %s has a warning", problem_node_name(s, n).text);
 	}
 }

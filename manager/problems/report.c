@@ -78,7 +78,6 @@ static const struct {
 	[PROBLEM_NODE_WARNING] = {"node-warning",
 				  "Fix this on the node. `shoald --check` there examines the host.",
 				  true},
-	[PROBLEM_PORTS_EXPOSED] = {"ports-exposed", NULL, true},
 	[PROBLEM_DUPLICATE_HOSTNAME] =
 		{"duplicate-hostname",
 		 "Rename one host and restart its daemon. If one node is gone "

@@ -33,7 +33,6 @@
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
 #include "model/value/labels.h"
-#include "model/wire/publish_on.h"
 
 #define REPORT_VISITS 10 /* reporting a problem costs as much as this many visits */
 
@@ -164,38 +163,6 @@ static void ignored_settings_report(struct problem_scan *s, const struct node *n
 	}
 }
 
-static bool addresses_need_new_managers(struct problem_scan *s)
-{
-	const struct cluster *c = store_cluster(s->view);
-	const struct service *svc;
-	struct store_search w;
-
-	store_search_start(&w, s->view,
-			   store_range_label(KIND_SERVICE, INDEX_LABEL, PUBLISH_ON_LABEL));
-	for (; (svc = (const struct service *)store_search_next(&w)); s->visits++)
-		if (publish_on_level(&svc->spec.labels) == FEATURE_PUBLISH_ON)
-			return true;
-	return c && publish_default(&c->spec);
-}
-
-/* The feature level keeps older managers out, but one may have been downgraded since. */
-static void ignored_addresses_report(struct problem_scan *s, const struct node *n)
-{
-	const struct problem_draft d = {
-		.code = PROBLEM_PORTS_EXPOSED,
-		.critical = true,
-		.object = &n->o,
-		.message = "Its version of Shoal ignores the swarm's default, and labels with "
-			   "entries both with and without a port. The nodes that it serves open "
-			   "those ports on all addresses.",
-		.advice = "Upgrade or demote that manager."};
-
-	if (n->manager && n->description.feature_level < FEATURE_PUBLISH_ON && !s->query.service &&
-	    addresses_need_new_managers(s))
-		problem_report(&s->sink, &d, "Manager %s is too old for " PUBLISH_ON_LABEL,
-			       problem_node_name(s->view, n).text);
-}
-
 /* A node is believed only about its own tasks. */
 static void closed_port_report(struct problem_scan *s, const struct node *n,
 			       const struct closed_port *p)
@@ -252,7 +219,6 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	tunnel_problems(&s->tunnels, s->view, usage, n, &s->sink);
 	old_node_report(s, n);
 	ignored_settings_report(s, n);
-	ignored_addresses_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
 		return;
 	if (!s->query.service && !access_is_scoped(s->query.token))

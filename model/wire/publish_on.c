@@ -159,30 +159,6 @@ bool publish_on_covers(const struct strs *on, const struct port_config *port)
 	return false;
 }
 
-bool publish_on_restricts_to(const struct strs *on, const struct port_config *port,
-			     const struct net_ip *ip)
-{
-	const size_t skip = strlen(PUBLISH_ON_OTHERS);
-	bool named = false, by_port = false, general = false;
-
-	STRS_EACH (entry, on) {
-		struct publish_address a;
-		struct net_prefix p;
-
-		if (publish_address_parse(entry, &a)) {
-			named |= names_port(&a, port);
-			by_port |= names_port(&a, port) && net_ip_equal(&a.ip, ip);
-		} else if (on_parse(strncmp(entry, PUBLISH_ON_OTHERS, skip) ? entry : entry + skip,
-				    &p) == 0 &&
-			   net_prefix_contains(&p, ip)) {
-			if (p.len == 0)
-				return false;
-			general = true;
-		}
-	}
-	return named ? by_port : general;
-}
-
 struct publish_prefixes publish_on_port(const struct strmap *labels, const char *by_default,
 					const struct port_config *port)
 {

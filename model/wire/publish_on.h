@@ -37,12 +37,6 @@ int publish_default_check(const struct cluster_spec *spec, struct err *e);
 void publish_on_resolve(const struct strmap *labels, const char *by_default, struct strs *ret);
 /* Returns whether a resolved list has addresses for this port of the routing mesh. */
 bool publish_on_covers(const struct strs *on, const struct port_config *port);
-/*
- * Returns whether a resolved list opens the port on `ip`, and does not mark the ports of that
- * address family as public with 0.0.0.0 or ::.
- */
-bool publish_on_restricts_to(const struct strs *on, const struct port_config *port,
-			     const struct net_ip *ip);
 
 struct publish_prefixes {
 	struct net_prefix *v;

@@ -16,6 +16,7 @@
 #include "net/bridge/conntrack.h"
 #include "net/bridge/detour.h"
 #include "net/bridge/ruleset.h"
+#include "net/firewall/admission.h"
 #include "net/firewall/loopback6.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -27,6 +28,7 @@
 struct mesh_site {
 	const struct net_mesh *mesh;
 	char device[NET_IFNAME_MAX];
+	bool firewalled;
 };
 
 static char *pair_text(uint8_t family, uint32_t entry, uint32_t exit, char ret[NET_IP_TEXT])
@@ -62,6 +64,27 @@ static char *exit_match(const struct mesh_site *site, uint8_t family)
 			 pair_text(family, 0, site->mesh->number, here));
 }
 
+/* Appends the chain that new connections enter, and the one in which they await admission. */
+static void entry_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
+{
+	const char *loopback = family == AF_INET ? "127.0.0.0/8" : "::1";
+
+	buf_addf(ret,
+		 "chain await_admission { meta mark set 0x%x; }\n"
+		 "chain unadmitted {\n"
+		 "  meta mark set meta l4proto . th dport map @ports goto await_admission\n"
+		 "  meta mark set $ip daddr . ct protocol . th dport map @ports_on "
+		 "goto await_admission; }\n"
+		 "chain nat_prerouting { type nat hook prerouting priority -101;\n"
+		 "  iifname \"%s\" goto mesh_request\n",
+		 ADMISSION_MARK, site->device);
+	if (site->firewalled) {
+		admission_match(ret);
+		buf_adds(ret, " fib daddr type local goto unadmitted\n");
+	}
+	buf_addf(ret, "  $ip daddr != %s fib daddr type local goto published_ports; }\n", loopback);
+}
+
 /*
  * An exit node without a task drops the packet. The entry node picks another once its table is
  * updated.
@@ -76,7 +99,6 @@ static char *exit_match(const struct mesh_site *site, uint8_t family)
 static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
 {
 	const struct net_mesh *m = site->mesh;
-	const char *loopback = family == AF_INET ? "127.0.0.0/8" : "::1";
 	auto_free char *exits = exit_match(site, family);
 	char self[NET_IP_TEXT], seen[NET_IP_TEXT];
 	auto_free char *dnat =
@@ -108,9 +130,6 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		LINK_GROUP);
 	buf_addf(ret,
 		 "chain mesh_request { %s goto exit_node; drop; }\n"
-		 "chain nat_prerouting { type nat hook prerouting priority -101;\n"
-		 "  iifname \"%s\" goto mesh_request\n"
-		 "  $ip daddr != %s fib daddr type local goto published_ports; }\n"
 		 "chain nat_output { type nat hook output priority -101;\n"
 		 "  fib daddr type local goto published_ports; }\n"
 		 "chain nat_postrouting { type nat hook postrouting priority 80;\n"
@@ -121,7 +140,7 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		 "  ct mark != 0 meta mark set meta l4proto . th dport map @ports\n"
 		 "  ct mark != 0 meta mark set ct original $ip daddr . ct protocol . th dport "
 		 "map @ports_on\n",
-		 exits, site->device, loopback, site->device);
+		 exits, site->device);
 	translated_rules(snat, ret);
 	buf_adds(ret, "  ct mark " DETOUR_MARK " masquerade; }\n");
 }
@@ -199,6 +218,7 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 		 "set here { type mark; }\n"
 		 "set translated { type mark; }\n");
 	nat_chains(arg, family, ret);
+	entry_chains(arg, family, ret);
 	kept_rules(ret);
 	reply_chains(arg, family, ret);
 	ping_rules(arg, family, ret);
@@ -332,7 +352,7 @@ static int links_fill(const struct net_services *services, struct err *e)
 int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const struct net_change *c,
 		    struct err *e)
 {
-	struct mesh_site own = {.mesh = m};
+	struct mesh_site own = {.mesh = m, .firewalled = h->firewalled};
 	const struct balance_site site = {
 		&own, mesh_base, mesh_items, {true, m->ipv6 || m->data_ip.family == AF_INET6}};
 	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);

@@ -7,19 +7,15 @@
 #include "net/balance/mesh_bypass.h"
 
 #include <arpa/inet.h>
-#include <linux/bpf.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
 #include <linux/pkt_cls.h>
-#include <linux/pkt_sched.h>
-#include <linux/rtnetlink.h>
 #include <netinet/ip.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "net/balance/mesh_link.h"
+#include "net/kernel/bpf.h"
 #include "net/kernel/netns.h"
 
 /* Offsets in a frame. The last two bytes of a node's MAC address are its number. */
@@ -187,13 +183,6 @@ static void inbound_program(struct program *p)
 
 /* ---- Loading ---- */
 
-static int bpf(enum bpf_cmd command, union bpf_attr *attr, const char *what, struct err *e)
-{
-	int rc = (int)syscall(SYS_bpf, command, attr, sizeof *attr);
-
-	return rc < 0 ? err_sys(e, "cannot %s", what) : rc;
-}
-
 /* Returns the descriptor of a map that holds one device of the thread's namespace, or -errno. */
 static int device_map_create(int index, struct err *e)
 {
@@ -207,63 +196,23 @@ static int device_map_create(int index, struct err *e)
 	attr.key_size = sizeof key;
 	attr.value_size = sizeof index;
 	attr.max_entries = 1;
-	map = bpf(BPF_MAP_CREATE, &attr, "create a BPF map", e);
+	map = bpf_call(BPF_MAP_CREATE, &attr, "create a BPF map", e);
 	if (map < 0)
 		return map;
 	memset(&attr, 0, sizeof attr);
 	attr.map_fd = (uint32_t)map;
 	attr.key = (uintptr_t)&key;
 	attr.value = (uintptr_t)&index;
-	rc = bpf(BPF_MAP_UPDATE_ELEM, &attr, "add a device to a BPF map", e);
+	rc = bpf_call(BPF_MAP_UPDATE_ELEM, &attr, "add a device to a BPF map", e);
 	return rc < 0 ? rc : TAKE_FD(map);
-}
-
-/* Returns the program's descriptor, or -errno. */
-static int program_load(const struct program *p, struct err *e)
-{
-	union bpf_attr attr;
-
-	memset(&attr, 0, sizeof attr);
-	attr.prog_type = BPF_PROG_TYPE_SCHED_CLS;
-	attr.insns = (uintptr_t)p->code.v;
-	attr.insn_cnt = (uint32_t)p->code.n;
-	attr.license = (uintptr_t) "";
-	return bpf(BPF_PROG_LOAD, &attr, "load a BPF program", e);
-}
-
-/* Runs the program for the IPv4 packets that a device receives. */
-static int program_attach(int nl, int index, int program, struct err *e)
-{
-	const struct tcmsg qdisc = {.tcm_ifindex = index,
-				    .tcm_handle = TC_H_MAJ(TC_H_INGRESS),
-				    .tcm_parent = TC_H_INGRESS};
-	const struct tcmsg filter = {.tcm_ifindex = index,
-				     .tcm_handle = 1,
-				     .tcm_parent = qdisc.tcm_handle,
-				     .tcm_info = TC_H_MAKE(1u << 16, htons(ETH_P_IP))};
-	auto_batch b = NL_BATCH_INIT;
-
-	nl_begin(&b, "add an ingress qdisc", EEXIST, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL,
-		 &qdisc, sizeof qdisc);
-	nl_attr_str(&b, TCA_KIND, "ingress");
-	nl_end(&b);
-	nl_begin(&b, "attach a BPF program", 0, RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_REPLACE,
-		 &filter, sizeof filter);
-	nl_attr_str(&b, TCA_KIND, "bpf");
-	nl_nest(&b, TCA_OPTIONS);
-	nl_attr_u32(&b, TCA_BPF_FD, (uint32_t)program);
-	nl_attr_str(&b, TCA_BPF_NAME, "shoal_mesh");
-	nl_attr_u32(&b, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
-	nl_unnest(&b);
-	nl_end(&b);
-	return nl_send(nl, &b, e);
 }
 
 static int direction_install(int nl, const struct link *from, const struct link *to,
 			     uint32_t number, struct err *e)
 {
-	auto_close int map = device_map_create(to->index, e), program = -1;
+	auto_close int map = device_map_create(to->index, e);
 	struct program p = {0};
+	int rc;
 
 	if (map < 0)
 		return map;
@@ -272,9 +221,16 @@ static int direction_install(int nl, const struct link *from, const struct link 
 		outbound_program(&p, number);
 	else
 		inbound_program(&p);
-	program = program_load(&p, e);
+	rc = bpf_filter_attach(nl,
+			       &(struct bpf_filter){.name = "shoal_mesh",
+						    .code = p.code.v,
+						    .length = p.code.n,
+						    .device = from->index,
+						    .protocol = ETH_P_IP,
+						    .priority = 1},
+			       e);
 	free(p.code.v);
-	return program < 0 ? program : program_attach(nl, from->index, program, e);
+	return rc;
 }
 
 int mesh_bypass_install(const struct segment *seg, uint32_t number, struct err *e)

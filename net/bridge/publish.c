@@ -17,6 +17,7 @@
 #include "net/bridge/conntrack.h"
 #include "net/bridge/port_claim.h"
 #include "net/bridge/ruleset.h"
+#include "net/firewall/admission.h"
 #include "net/firewall/loopback6.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -119,11 +120,36 @@ int ports_loopback_close(const char *device, struct err *e)
 }
 
 /*
+ * Keeps a connection from `dnat_ports` until it is admitted. Kernels before 6.5 cannot test whether
+ * a map has a key, so each map has a set of its keys.
+ */
+static void add_admission(struct buf *s, const char *tag)
+{
+	buf_addf(s,
+		 "table inet shoal_%s {\n"
+		 "set ports_keys { type inet_proto . inet_service; }\n"
+		 "set ports6_keys { type inet_proto . inet_service; }\n"
+		 "set ports_at_keys { type ipv4_addr . inet_proto . inet_service; }\n"
+		 "set ports_at6_keys { type ipv6_addr . inet_proto . inet_service; }\n"
+		 "chain await_admission { meta mark set 0x%x; }\n"
+		 "chain unadmitted {\n"
+		 "  ip daddr . meta l4proto . th dport @ports_at_keys goto await_admission\n"
+		 "  ip6 daddr . meta l4proto . th dport @ports_at6_keys goto await_admission\n"
+		 "  meta nfproto ipv4 meta l4proto . th dport @ports_keys goto await_admission\n"
+		 "  ip6 saddr != fe80::/10 meta l4proto . th dport @ports6_keys "
+		 "goto await_admission; }\n"
+		 "chain dnat_in { ",
+		 tag, ADMISSION_MARK);
+	admission_match(s);
+	buf_adds(s, " fib daddr type local goto unadmitted; }\n}\n");
+}
+
+/*
  * The bridges have route_localnet set, so that the host reaches published ports on 127.0.0.1. The
  * `localnet` chain stops anyone else from using that to reach the host's loopback (CVE-2020-8558),
  * and `dnat_in` keeps them from ports that are published only there.
  */
-static void add_base(struct buf *s, const char *tag)
+static void add_base(struct buf *s, const struct net_host *h)
 {
 	static const char *const parts[][2] = {
 		{"map", "ports { type inet_proto . inet_service : ipv4_addr . inet_service; }"},
@@ -165,9 +191,11 @@ static void add_base(struct buf *s, const char *tag)
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
-		buf_addf(s, "create %s inet shoal_%s %s\n", parts[i][0], tag, parts[i][1]);
+		buf_addf(s, "create %s inet shoal_%s %s\n", parts[i][0], h->tag, parts[i][1]);
+	if (h->firewalled)
+		add_admission(s, h->tag);
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-		buf_addf(s, "add rule inet shoal_%s %s\n", tag, rules[i]);
+		buf_addf(s, "add rule inet shoal_%s %s\n", h->tag, rules[i]);
 }
 
 enum port_set { SET_PORTS, SET_PORTS_AT, SET_DIRECT, SET_ATTACHED, PORT_SETS };
@@ -204,14 +232,14 @@ static void add_element(struct buf *s, const struct net_port *p, bool with_value
 }
 
 /* Writes one command for each set, which nft handles much faster than one for each element. */
-static void add_elements(struct buf *s, bool adds, const char *tag, const struct net_port *v,
-			 size_t n)
+static void add_commands(struct buf *s, bool adds, const char *tag, bool keys,
+			 const struct net_port *v, size_t n)
 {
 	static const char *const names[PORT_SETS * 2] = {"ports",     "ports6",   "ports_at",
 							 "ports_at6", "direct4",  "direct6",
 							 "attached4", "attached6"};
 
-	for (unsigned set = 0; set < ARRAY_LEN(names); set++) {
+	for (unsigned set = 0; set < (keys ? SET_DIRECT : PORT_SETS) * 2u; set++) {
 		bool begun = false;
 
 		for (size_t i = 0; i < n; i++) {
@@ -220,9 +248,10 @@ static void add_elements(struct buf *s, bool adds, const char *tag, const struct
 			if (begun)
 				buf_adds(s, ",\n");
 			else
-				buf_addf(s, "%s element inet shoal_%s %s { ",
-					 adds ? "add" : "delete", tag, names[set]);
-			add_element(s, &v[i], adds);
+				buf_addf(s, "%s element inet shoal_%s %s%s { ",
+					 adds ? "add" : "delete", tag, names[set],
+					 keys ? "_keys" : "");
+			add_element(s, &v[i], adds && !keys);
 			begun = true;
 		}
 		if (begun)
@@ -230,29 +259,37 @@ static void add_elements(struct buf *s, bool adds, const char *tag, const struct
 	}
 }
 
-void nft_ports(struct buf *s, const char *tag, const struct net_port *v, size_t n)
+static void add_elements(struct buf *s, bool adds, const struct net_host *h,
+			 const struct net_port *v, size_t n)
 {
-	add_base(s, tag);
-	add_elements(s, true, tag, v, n);
+	add_commands(s, adds, h->tag, false, v, n);
+	if (h->firewalled)
+		add_commands(s, adds, h->tag, true, v, n);
+}
+
+void nft_ports(struct buf *s, const struct net_host *h, const struct net_port *v, size_t n)
+{
+	add_base(s, h);
+	add_elements(s, true, h, v, n);
 }
 
 /* The parts of a transaction, in their order. */
 enum { RUN_BASE = 1 << 0, RUN_ADD = 1 << 1, RUN_DELETE = 1 << 2 };
 
-static int run_elements(unsigned parts, const char *tag, const struct net_port *v, size_t n,
-			struct err *e)
+static int run_elements(unsigned parts, const struct net_host *h, const struct net_port *v,
+			size_t n, struct err *e)
 {
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT + 2 * n * NFT_PORT_BYTES);
 
 	/* Another program may have just deleted the table. The agent restores the rest of it. */
 	if (parts & RUN_BASE) {
-		nft_base(&s, tag);
-		add_base(&s, tag);
+		nft_base(&s, h->tag);
+		add_base(&s, h);
 	}
 	if (parts & RUN_ADD)
-		add_elements(&s, true, tag, v, n);
+		add_elements(&s, true, h, v, n);
 	if (parts & RUN_DELETE)
-		add_elements(&s, false, tag, v, n);
+		add_elements(&s, false, h, v, n);
 	if (buf_status(&s) < 0)
 		return err_set(e, -EMSGSIZE, "too many ports for one nftables transaction");
 	return nft_run(buf_text(&s), e);
@@ -276,19 +313,19 @@ static bool translates(const struct net_port *v, size_t n, uint8_t family)
  * Deletes those of the elements that exist. A missing one fails a transaction, unless that adds it
  * first. This fails in turn if a key has another value, which bisection then finds.
  */
-static int elements_delete(const char *tag, const struct net_port *v, size_t n, struct err *e)
+static int elements_delete(const struct net_host *h, const struct net_port *v, size_t n,
+			   struct err *e)
 {
 	size_t count = n;
 
 	while (n > 0) {
-		int rc = run_elements(RUN_DELETE, tag, v, count, e);
+		int rc = run_elements(RUN_DELETE, h, v, count, e);
 
 		if (rc < 0 && rc != -ENOENT)
 			return rc;
-		if (rc < 0 && count > 1 &&
-		    run_elements(RUN_ADD | RUN_DELETE, tag, v, count, e) < 0) {
+		if (rc < 0 && count > 1 && run_elements(RUN_ADD | RUN_DELETE, h, v, count, e) < 0) {
 			bool in_maps = translates(v, n, AF_INET) || translates(v, n, AF_INET6);
-			auto_free char *list = xasprintf("list chain inet shoal_%s %s\n", tag,
+			auto_free char *list = xasprintf("list chain inet shoal_%s %s\n", h->tag,
 							 in_maps ? "dnat_in" : "forward");
 			auto_buf listing = BUF_INIT(LIMIT_NFT_SCRIPT);
 
@@ -306,9 +343,10 @@ static int elements_delete(const char *tag, const struct net_port *v, size_t n, 
 }
 
 /* Another thread has just created the chains, or a crash has left an element. */
-static int ports_replace(const char *tag, const struct net_port *v, size_t n, struct err *e)
+static int ports_replace(const struct net_host *h, const struct net_port *v, size_t n,
+			 struct err *e)
 {
-	int rc = elements_delete(tag, v, n, e);
+	int rc = elements_delete(h, v, n, e);
 
 	for (size_t i = 0, end; i < n && rc == 0; i = end) {
 		bool attached = port_set_of(&v[i]) == SET_ATTACHED;
@@ -316,7 +354,7 @@ static int ports_replace(const char *tag, const struct net_port *v, size_t n, st
 		end = i + 1;
 		while (!attached && end < n && port_set_of(&v[end]) != SET_ATTACHED)
 			end++;
-		rc = run_elements(RUN_ADD, tag, v + i, end - i, e);
+		rc = run_elements(RUN_ADD, h, v + i, end - i, e);
 		/* Do without a subnet that overlaps one that the container joined earlier. */
 		if (rc == -EEXIST && attached)
 			rc = 0;
@@ -334,11 +372,11 @@ int net_ports_add(const struct net_host *h, const char *bridge, const struct net
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc < 0 || n == 0)
 		return rc;
-	rc = run_elements(RUN_ADD, h->tag, v, n, e);
+	rc = run_elements(RUN_ADD, h, v, n, e);
 	if (rc == -ENOENT)
-		rc = run_elements(RUN_BASE | RUN_ADD, h->tag, v, n, e);
+		rc = run_elements(RUN_BASE | RUN_ADD, h, v, n, e);
 	if (rc == -EEXIST)
-		rc = ports_replace(h->tag, v, n, e);
+		rc = ports_replace(h, v, n, e);
 	if (rc == 0 && translates(v, n, AF_INET))
 		rc = link_ip4_switch(bridge, "route_localnet", true, e);
 	if (rc == 0 && translates(v, n, AF_INET6))
@@ -356,7 +394,7 @@ int net_ports_remove(const struct net_host *h, const struct net_port *v, size_t 
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc < 0 || n == 0)
 		return rc;
-	return forget(elements_delete(h->tag, v, n, e), v, n, e);
+	return forget(elements_delete(h, v, n, e), v, n, e);
 }
 
 int net_flows_forget(const struct net_host *h, const struct net_ip *ips, size_t n, struct err *e)

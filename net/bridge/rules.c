@@ -9,6 +9,7 @@
 #include "net/bridge/borrow.h"
 #include "net/bridge/conntrack.h"
 #include "net/bridge/ruleset.h"
+#include "net/firewall/admission.h"
 #include "net/firewall/hairpin.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -110,6 +111,8 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 		rc = link_name_check(r->bridges[i].name, e);
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
+	if (rc == 0 && h->firewalled) /* the agent's periodic check reports a failure */
+		(void)net_admission_ensure(h, NULL);
 	if (rc == 0 && if_broken && is_whole(h, r))
 		return 0;
 	if (rc == 0)

@@ -409,7 +409,7 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 		add_elements(&s, "add", h->tag, &r->bridges[i], false);
 	add_members(&s, h->tag, &r->members);
 	if (r->port_count > 0 || routes_localnet(r))
-		nft_ports(&s, h->tag, r->ports, r->port_count);
+		nft_ports(&s, h, r->ports, r->port_count);
 	if (!forwards)
 		guard_forget(h);
 	if (guard)

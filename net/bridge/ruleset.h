@@ -33,5 +33,5 @@ void nft_base(struct buf *s, const char *tag);
 /* Like nft_base(), and adds the rules that protect the tunnels if the host has any. */
 void nft_base_with_tunnels(struct buf *s, const struct net_host *h);
 /* Appends commands that create the chains and maps for the published ports `v`. In publish.c. */
-void nft_ports(struct buf *s, const char *tag, const struct net_port *v, size_t n);
-#define NFT_PORT_BYTES 200 /* the most that one port adds to a script */
+void nft_ports(struct buf *s, const struct net_host *h, const struct net_port *v, size_t n);
+#define NFT_PORT_BYTES 300 /* the most that one port adds to a script */

@@ -4,6 +4,7 @@
 #include "net/firewall/blocked_ports.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -12,7 +13,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/table/table.h"
-#include "net/firewall/bypassed.h"
 #include "net/firewall/foreign_firewall.h"
 #include "net/firewall/iptables_rules.h"
 #include "net/firewall/listing.h"
@@ -24,8 +24,18 @@
 #define ZONE_CHAIN \
 	"filter_IN_" /* firewalld puts the open ports of a zone into filter_IN_ZONE_allow */
 
+/* The host's rules. Those of iptables are read when they are first needed. */
+struct host_rules {
+	json_t *nftables;
+	json_t *iptables[2]; /* for IPv4 and IPv6; an empty array if they cannot be listed */
+	bool legacy;
+};
+
 struct examination {
-	const struct net_listener *listener;
+	struct host_rules *host;
+	const struct net_listener *listener; /* its second port may be 0 */
+	const char *protocol;
+	bool published;                      /* only the input chains count */
 	struct net_link_addresses addresses; /* at which other hosts reach the listener */
 	char uplink[NET_IFNAME_MAX];         /* "" if none of them is on the default route's link */
 	uint8_t family;                      /* that is being examined */
@@ -42,12 +52,12 @@ static bool chain_has(const json_t *chain, const char *key, const char *value)
 }
 
 static bool chain_drops(const json_t *rules, const json_t *chain, const struct net_link_address *a,
-			unsigned port)
+			const char *protocol, unsigned port)
 {
 	const struct verdict_packet p = {.in = a->device,
 					 .ipv6 = a->ip.family == AF_INET6,
 					 .to = a->ip,
-					 .protocol = "tcp",
+					 .protocol = protocol,
 					 .port = port,
 					 .from_public = true};
 
@@ -68,9 +78,10 @@ static bool port_is_blocked(const struct examination *x, const json_t *rules, co
 
 		if (a->ip.family != x->family)
 			continue;
-		if (chain_drops(rules, chain, a, port))
+		if (chain_drops(rules, chain, a, x->protocol, port))
 			blocked |= on_uplink;
-		else if (on_uplink || chain_drops(rules, chain, a, VERDICT_UNUSED_PORT))
+		else if (on_uplink ||
+			 chain_drops(rules, chain, a, x->protocol, VERDICT_UNUSED_PORT))
 			return false;
 	}
 	return blocked;
@@ -80,7 +91,7 @@ static unsigned ports_blocked(const struct examination *x, const json_t *rules, 
 {
 	unsigned mask = 0;
 
-	for (unsigned i = 0; i < NET_LISTENER_PORTS; i++)
+	for (unsigned i = 0; i < NET_LISTENER_PORTS && x->listener->ports[i]; i++)
 		mask |= (unsigned)port_is_blocked(x, rules, chain, x->listener->ports[i]) << i;
 	return mask;
 }
@@ -123,6 +134,20 @@ static bool rule_opens(const struct examination *x, json_t *rules, const json_t 
 	return !ports_blocked(x, changed, chain);
 }
 
+/* Returns the rules of iptables or ip6tables, which the examination owns. */
+static json_t *iptables_rules(const struct examination *x)
+{
+	const bool six = x->family == AF_INET6;
+	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
+	json_t **rules = &x->host->iptables[six];
+
+	if (!*rules)
+		*rules = net_foreign_rules(x->family, &text) < 0
+				 ? json_array()
+				 : iptables_rules_parse(six ? "ip6" : "ip", buf_text(&text));
+	return *rules;
+}
+
 /* Examines the chain INPUT of iptables or ip6tables. Returns false if they cannot list it. */
 static bool iptables_examine(struct examination *x)
 {
@@ -130,35 +155,30 @@ static bool iptables_examine(struct examination *x)
 	const bool six = x->family == AF_INET6;
 	const char *program = six ? "ip6tables" : "iptables";
 	const char *ufw_chain = six ? "ufw6-user-input" : "ufw-user-input";
-	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
-	json_auto_t *rules = NULL;
+	json_t *rules = iptables_rules(x);
+	const json_t *chain = json_object_get(json_array_get(rules, 0), "chain");
+	auto_free char *rule = NULL;
 	char ports[PORTS_TEXT];
-	const json_t *chain;
 	unsigned mask;
 
-	if (net_foreign_rules(x->family, &text) < 0)
-		return false;
-	rules = iptables_rules_parse(six ? "ip6" : "ip", buf_text(&text));
-	chain = json_object_get(json_array_get(rules, 0), "chain");
 	if (!chain)
 		return false;
 	mask = ports_blocked(x, rules, chain);
 	/* Without neighbour discovery, IPv6 is off on purpose, as with ufw's IPV6=no. */
 	if (!mask || (six && verdict_of(rules, chain, &icmp6) == VERDICT_DROPS))
 		return true;
-	ports_format(x, mask, ",", ports);
+	rule = xasprintf("%s/%s", ports_format(x, mask, ",", ports), x->protocol);
 	if (rule_opens(x, rules, chain, ufw_chain, json_array_size(rules))) {
-		blocked_add(x, mask, "ufw", xasprintf("ufw allow %s/tcp", ports));
+		blocked_add(x, mask, "ufw", xasprintf("ufw allow %s", rule));
 	} else if (rule_opens(x, rules, chain, ufw_chain, 0)) {
 		/* `prepend` does nothing if these ports have a rule, which `allow` replaces. */
 		blocked_add(x, mask, "ufw",
-			    xasprintf("ufw allow %s/tcp && ufw delete allow %s/tcp && ufw prepend "
-				      "allow %s/tcp",
-				      ports, ports, ports));
+			    xasprintf("ufw allow %s && ufw delete allow %s && ufw prepend allow %s",
+				      rule, rule, rule));
 	} else {
 		blocked_add(x, mask, program,
-			    xasprintf("%s -I INPUT -p tcp -m multiport --dports %s -j ACCEPT",
-				      program, ports));
+			    xasprintf("%s -I INPUT -p %s -m multiport --dports %s -j ACCEPT",
+				      program, x->protocol, ports));
 		x->unsaved = true;
 	}
 	return true;
@@ -197,15 +217,16 @@ static void nftables_chain_examine(struct examination *x, json_t *rules, const j
 		auto_free char *zone = firewalld_zone_option(x, rules, chain);
 
 		blocked_add(x, mask, "firewalld",
-			    xasprintf("firewall-cmd --permanent%s --add-port=%s/tcp && "
+			    xasprintf("firewall-cmd --permanent%s --add-port=%s/%s && "
 				      "firewall-cmd --reload",
 				      str_or_empty(zone),
-				      ports_format(x, mask, "/tcp --add-port=", ports)));
+				      ports_format(x, mask, "/tcp --add-port=", ports),
+				      x->protocol));
 		return;
 	}
 	name = xasprintf("%s %.64s %.64s", family, table, verdict_text(chain, "name"));
 	blocked_add(x, mask, "nftables",
-		    xasprintf("nft insert rule %s tcp dport '{ %s }' accept", name,
+		    xasprintf("nft insert rule %s %s dport '{ %s }' accept", name, x->protocol,
 			      ports_format(x, mask, ", ", ports)));
 	x->unsaved = true;
 }
@@ -216,18 +237,22 @@ static bool is_iptables_chain(const struct examination *x, const json_t *chain, 
 	       chain_has(chain, "table", "filter") && chain_has(chain, "name", name);
 }
 
-static void family_examine(struct examination *x, json_t *rules, bool legacy)
+static void family_examine(struct examination *x, uint8_t family)
 {
+	const bool legacy = x->host->legacy;
+	json_t *rules = x->host->nftables;
 	const json_t *item;
 	size_t i;
 
+	x->family = family;
 	if (legacy)
 		(void)iptables_examine(x);
 	json_array_foreach (rules, i, item) {
 		const json_t *chain = json_object_get(item, "chain");
 
 		if (!chain_has(chain, "type", "filter") ||
-		    (!chain_has(chain, "hook", "input") && !chain_has(chain, "hook", "prerouting")))
+		    (!chain_has(chain, "hook", "input") &&
+		     (x->published || !chain_has(chain, "hook", "prerouting"))))
 			continue;
 		if (legacy && is_iptables_chain(x, chain, "INPUT") &&
 		    x->blocked[x->family == AF_INET6])
@@ -300,17 +325,14 @@ static void outputs_examine(struct examination *x, const json_t *rules, bool leg
 	}
 }
 
-/* Keeps only the listener's addresses, and forgets the uplink if it has none of them. */
-static void addresses_select(struct examination *x)
+/* Keeps only the addresses in `on`, and forgets the uplink if it has none of them. */
+static void addresses_select(struct examination *x, const struct net_prefix *on)
 {
-	const struct net_ip *ip = &x->listener->ip;
-	const bool any = net_ip_equal(ip, &(struct net_ip){.family = ip->family});
 	bool has_uplink = false;
 	size_t n = 0;
 
 	LIST_EACH (a, &x->addresses) {
-		if (any ? ip->family == AF_INET && a->ip.family != AF_INET
-			: !net_ip_equal(ip, &a->ip))
+		if (on->ip.family && !net_prefix_contains(on, &a->ip))
 			continue;
 		has_uplink |= strcmp(a->device, x->uplink) == 0;
 		x->addresses.v[n++] = *a;
@@ -320,62 +342,165 @@ static void addresses_select(struct examination *x)
 		*x->uplink = '\0';
 }
 
-static char *blocked_text(const struct examination *x)
+/* Returns the names of the firewalls that block ports. The caller frees it. */
+static char *firewalls_join(const struct examination *x)
 {
-	const unsigned mask = x->blocked[0] | x->blocked[1];
 	auto_buf names = BUF_INIT(LIMIT_NFT_SCRIPT);
-	bool has_ipv6 = false;
-	char ports[PORTS_TEXT];
 
 	STRS_EACH (name, &x->firewalls)
 		buf_addf(&names, "%s%s", names.len ? ", " : "", name);
+	return xstrdup(buf_text(&names));
+}
+
+/* Returns "IPv4 " or "IPv6 " if the other family's connections pass, and otherwise "". */
+static const char *blocked_family(const struct examination *x)
+{
+	bool has_ipv6 = false;
+
 	LIST_EACH (a, &x->addresses)
 		has_ipv6 |= a->ip.family == AF_INET6;
+	return !x->blocked[0] ? "IPv6 " : has_ipv6 && !x->blocked[1] ? "IPv4 " : "";
+}
+
+static char *blocked_text(const struct examination *x)
+{
+	const unsigned mask = x->blocked[0] | x->blocked[1];
+	auto_free char *names = firewalls_join(x);
+	char ports[PORTS_TEXT];
+
 	if (!mask)
-		return xasprintf("The host's firewall (%s) drops " PATHS_TEXT ".",
-				 buf_text(&names));
-	return xasprintf("The host's firewall (%s) drops %sconnections to TCP port%s %s%s.",
-			 buf_text(&names),
-			 !x->blocked[0]               ? "IPv6 "
-			 : has_ipv6 && !x->blocked[1] ? "IPv4 "
-						      : "",
-			 mask == 3 ? "s" : "", ports_format(x, mask, " and ", ports),
+		return xasprintf("The host's firewall (%s) drops " PATHS_TEXT ".", names);
+	return xasprintf("The host's firewall (%s) drops %sconnections to TCP port%s %s%s.", names,
+			 blocked_family(x), mask == 3 ? "s" : "",
+			 ports_format(x, mask, " and ", ports),
 			 x->paths_blocked ? ", and " PATHS_TEXT : "");
 }
 
-static char *blocked_remedy(const struct examination *x)
+/* The caller frees the result. */
+static char *commands_join(const struct examination *x)
 {
 	auto_buf commands = BUF_INIT(LIMIT_NFT_SCRIPT);
 
 	for (size_t i = 0; i < x->commands.n && i < LIMIT_BLOCKED_COMMANDS; i++)
 		buf_addf(&commands, "%s`%s`", i ? " and " : "", x->commands.v[i]);
-	return xasprintf("Run %s on the node%s.", buf_text(&commands),
+	return xstrdup(buf_text(&commands));
+}
+
+static char *blocked_remedy(const struct examination *x)
+{
+	auto_free char *commands = commands_join(x);
+
+	return xasprintf("Run %s on the node%s.", commands,
 			 x->unsaved ? ", and change its saved rules likewise" : "");
+}
+
+static int host_rules_read(struct host_rules *ret, struct err *e)
+{
+	ret->nftables = json_array();
+	ret->legacy = net_foreign_legacy_in_use();
+	return listing_foreign_rules(ret->nftables, e);
+}
+
+static void host_rules_done(struct host_rules *r)
+{
+	json_decref(r->nftables);
+	json_decref(r->iptables[0]);
+	json_decref(r->iptables[1]);
+}
+
+static void examination_done(struct examination *x)
+{
+	strs_done(&x->firewalls);
+	strs_done(&x->commands);
+	free(x->addresses.v);
 }
 
 int net_ports_blocked(const struct net_listener *l, struct net_blocked *ret, struct err *e)
 {
-	struct examination x = {.listener = l};
-	json_auto_t *rules = json_array();
+	const bool any = net_ip_equal(&l->ip, &(struct net_ip){.family = l->ip.family});
+	const struct net_prefix on = {l->ip, (uint8_t)(any ? 0 : 8 * net_ip_size(l->ip.family))};
+	CLEANUP(host_rules_done) struct host_rules host = {0};
+	CLEANUP(examination_done)
+	struct examination x = {.host = &host, .listener = l, .protocol = "tcp"};
 	int rc = net_external_addresses(&x.addresses, x.uplink, e);
 
-	addresses_select(&x);
+	addresses_select(&x, any && l->ip.family != AF_INET ? &(struct net_prefix){0} : &on);
 	if (rc == 0 && x.addresses.n)
-		rc = listing_foreign_rules(rules, e);
-	if (rc == 0 && x.addresses.n) {
-		const bool legacy = net_bypassed_legacy(-1) & NET_LEGACY_IN_USE;
-
-		x.family = AF_INET;
-		family_examine(&x, rules, legacy);
-		x.family = AF_INET6;
-		family_examine(&x, rules, legacy);
-		outputs_examine(&x, rules, legacy);
+		rc = host_rules_read(&host, e);
+	if (rc < 0)
+		return err_wrap(e, "cannot read the host's firewall rules");
+	if (x.addresses.n) {
+		family_examine(&x, AF_INET);
+		family_examine(&x, AF_INET6);
+		outputs_examine(&x, host.nftables, host.legacy);
 	}
-	if (rc == 0)
-		*ret = x.commands.n ? (struct net_blocked){blocked_text(&x), blocked_remedy(&x)}
-				    : (struct net_blocked){0};
-	strs_done(&x.firewalls);
-	strs_done(&x.commands);
-	free(x.addresses.v);
-	return rc < 0 ? err_wrap(e, "cannot read the host's firewall rules") : 0;
+	*ret = x.commands.n ? (struct net_blocked){blocked_text(&x), blocked_remedy(&x)}
+			    : (struct net_blocked){0};
+	return 0;
+}
+
+/* ---- Published ports ---- */
+
+static int port_order(const void *pa, const void *pb)
+{
+	const struct net_host_port *a = pa, *b = pb;
+
+	return a->port != b->port ? a->port - b->port : strcmp(a->protocol, b->protocol);
+}
+
+/*
+ * Examines the `n` entries of one port, with the host's rules and addresses in `all`. Returns false
+ * if `found` does.
+ */
+static bool port_examine(const struct examination *all, const struct net_host_port *v, size_t n,
+			 bool (*found)(void *arg, const struct net_closed_port *p), void *arg)
+{
+	const struct net_listener listener = {.ports = {v->port}};
+	CLEANUP(examination_done)
+	struct examination x = {.host = all->host,
+				.listener = &listener,
+				.protocol = v->protocol,
+				.published = true};
+	auto_free char *names = NULL, *text = NULL, *commands = NULL, *advice = NULL;
+
+	for (size_t i = 0; i < n; i++) {
+		x.addresses.n = 0;
+		LIST_EACH (a, &all->addresses)
+			*LIST_ADD(&x.addresses) = *a;
+		memcpy(x.uplink, all->uplink, sizeof x.uplink);
+		addresses_select(&x, &v[i].on);
+		family_examine(&x, AF_INET);
+		family_examine(&x, AF_INET6);
+	}
+	if (!x.commands.n)
+		return true;
+	names = firewalls_join(&x);
+	text = xasprintf("the host's firewall (%s) closes port %u/%s to other hosts%s", names,
+			 v->port, v->protocol, x.blocked[0] ? "" : " over IPv6");
+	commands = commands_join(&x);
+	advice = xasprintf("%s%s", commands, x.unsaved ? " (and save the rules)" : "");
+	return found(arg, &(struct net_closed_port){text, advice});
+}
+
+int net_ports_closed(struct net_host_ports *ports,
+		     bool (*found)(void *arg, const struct net_closed_port *p), void *arg,
+		     struct err *e)
+{
+	CLEANUP(host_rules_done) struct host_rules host = {0};
+	CLEANUP(examination_done) struct examination all = {.host = &host};
+
+	if (!ports->n)
+		return 0;
+	if (net_external_addresses(&all.addresses, all.uplink, e) < 0 ||
+	    host_rules_read(&host, e) < 0)
+		return err_wrap(e, "cannot read the host's firewall rules");
+	qsort(ports->v, ports->n, sizeof *ports->v, port_order);
+	for (size_t i = 0, n; i < ports->n; i += n) {
+		n = 1;
+		while (i + n < ports->n && port_order(&ports->v[i], &ports->v[i + n]) == 0)
+			n++;
+		if (!port_examine(&all, &ports->v[i], n, found, arg))
+			break;
+	}
+	return 0;
 }

@@ -1,7 +1,7 @@
 /*
- * Finds the host firewalls that block a listening socket, such as the HTTP proxy's.
+ * Finds the host firewalls that block the HTTP proxy's ports, or a published port.
  *
- * A port is *blocked* if a chain certainly drops new TCP connections to it from the public. A rule
+ * A port is *blocked* if a chain certainly drops new connections to it from the public. A rule
  * that names the port for some clients, such as a CDN or a private network, shows that the port is
  * as open as intended. One that opens all ports to them, such as the other nodes, does not.
  *
@@ -30,3 +30,27 @@ struct net_blocked {
 
 /* Examines the calling thread's namespace. It blocks while it runs nft and iptables. */
 int net_ports_blocked(const struct net_listener *l, struct net_blocked *ret, struct err *e);
+
+struct net_host_port {
+	struct net_prefix on; /* the host's addresses; all of them if the family is 0 */
+	const char *protocol; /* "tcp", "udp" or "sctp" */
+	uint16_t port;
+};
+
+struct net_host_ports {
+	struct net_host_port *v;
+	size_t n;
+};
+
+struct net_closed_port {
+	const char *text;     /* such as "ufw keeps port 80/tcp closed to other hosts" */
+	const char *commands; /* such as "`ufw allow 80/tcp`" */
+};
+
+/*
+ * Like net_ports_blocked(), for published ports, which it sorts. It calls `found` once for each
+ * number and protocol that an input chain blocks, until that returns false.
+ */
+int net_ports_closed(struct net_host_ports *ports,
+		     bool (*found)(void *arg, const struct net_closed_port *p), void *arg,
+		     struct err *e);

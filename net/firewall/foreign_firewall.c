@@ -20,10 +20,12 @@
 #include "base/limits/network/network.h"
 #include "base/mem.h"
 #include "base/spawn.h"
+#include "base/str.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 
+#define OWN_CHAIN "SHOAL-FORWARD"
 #define FIREWALL_CMD "/usr/bin/firewall-cmd"
 #define FIREWALLD_TIMEOUT_S "20" /* timeout of firewall-cmd, in seconds */
 #define ZONE_CONFLICT 18 /* firewall-cmd's exit status if the device is already in another zone */
@@ -65,57 +67,123 @@ int net_foreign_rules(uint8_t family, struct buf *ret)
  * Looks for the rule through nftables. After a ruleset is saved and reloaded with nft, iptables no
  * longer recognises its own rules, and each -I would add a duplicate.
  */
-static bool is_accepted(const char *chain, const char *match)
+static bool has_rule(const char *chain, const char *match, const char *target)
 {
 	char rule[2][48];
 
 	(void)snprintf(rule[0], sizeof rule[0], "%s 0x%x ", match, LINK_GROUP);
 	(void)snprintf(rule[1], sizeof rule[1], "%s %u ", match, LINK_GROUP);
-	return strstr(chain, rule[0]) || strstr(chain, rule[1]);
+	for (size_t i = 0; i < ARRAY_LEN(rule); i++)
+		for (const char *at = chain; (at = strstr(at, rule[i])); at++)
+			if (memmem(at, strcspn(at, "\n"), target, strlen(target)))
+				return true;
+	return false;
 }
 
-static int accept_in(const char *program, const char *side, struct err *e)
-{
-	char group[16];
-	/* -w waits for the lock, which another process may hold. */
-	char *argv[] = {(char *)program,    (char *)"-w",      (char *)"5",
-			(char *)"-C",       (char *)"FORWARD", (char *)"-m",
-			(char *)"devgroup", (char *)side,      group,
-			(char *)"-j",       (char *)"ACCEPT",  NULL};
-	int rc;
+/* Runs iptables with these arguments. -w waits for the lock, which another process may hold. */
+#define IPTABLES(program, ...) \
+	run((char *const *)(const char *[]){program, "-w", "5", __VA_ARGS__, NULL})
 
-	(void)snprintf(group, sizeof group, "0x%x", LINK_GROUP);
-	rc = run(argv);
+static int iptables_failed(const char *program, const char *chain, int rc, struct err *e)
+{
 	if (rc == 0 || rc == -ENOENT)
 		return 0;
-	argv[3] = (char *)"-I";
-	rc = rc < 0 ? rc : run(argv);
-	if (rc == 0)
-		return 0;
-	return err_set(e, rc < 0 ? rc : -EIO,
-		       "cannot allow container traffic through the host's firewall: %s -I FORWARD "
-		       "failed (%d)",
-		       program, rc);
+	return err_set(
+		e, rc < 0 ? rc : -EIO,
+		"cannot allow container traffic through the host's firewall: %s cannot add a "
+		"rule to %s (%d)",
+		program, chain, rc);
+}
+
+/* Inserts a rule for one direction of the bridges' traffic at the top of FORWARD. */
+static int forward_insert(const char *program, const char *side, const char *target, struct err *e)
+{
+	auto_free char *group = xasprintf("0x%x", LINK_GROUP);
+	int rc = IPTABLES(program, "-C", "FORWARD", "-m", "devgroup", side, group, "-j", target);
+
+	if (rc > 0)
+		rc = IPTABLES(program, "-I", "FORWARD", "-m", "devgroup", side, group, "-j",
+			      target);
+	return iptables_failed(program, "FORWARD", rc, e);
+}
+
+/* Creates the chain that accepts what DOCKER-USER has not dropped. */
+static int own_chain_fill(const char *program, struct err *e)
+{
+	int rc = 0;
+
+	(void)IPTABLES(program, "-N", OWN_CHAIN);
+	if (IPTABLES(program, "-C", OWN_CHAIN, "-j", DOCKER_USER) > 0)
+		rc = IPTABLES(program, "-I", OWN_CHAIN, "-j", DOCKER_USER);
+	if (rc == 0 && IPTABLES(program, "-C", OWN_CHAIN, "-j", "ACCEPT") > 0)
+		rc = IPTABLES(program, "-A", OWN_CHAIN, "-j", "ACCEPT");
+	return iptables_failed(program, OWN_CHAIN, rc, e);
+}
+
+/* Without a firewall DOCKER-USER is empty, so packets are spared the two jumps. */
+static int family_accept(const struct net_host *h, bool six, struct err *e)
+{
+	static const char *const sides[][2] = {{"--src-group", "iifgroup"},
+					       {"--dst-group", "oifgroup"}};
+	auto_free char *request = xasprintf("list chain %s filter FORWARD\n", six ? "ip6" : "ip");
+	const char *target = h->firewalled ? OWN_CHAIN : "ACCEPT";
+	auto_buf chain = BUF_INIT(LIMIT_NFT_SCRIPT);
+	bool prepared = false;
+	int rc = 0;
+
+	if (nft_request(request, NFT_TERSE, &chain, NULL) < 0)
+		buf_reset(&chain);
+	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(sides); i++) {
+		if (has_rule(buf_text(&chain), sides[i][1], h->firewalled ? OWN_CHAIN : ""))
+			continue;
+		if (!prepared)
+			(void)IPTABLES(programs[six], "-N", DOCKER_USER);
+		if (!prepared && h->firewalled)
+			rc = own_chain_fill(programs[six], e);
+		prepared = true;
+		if (rc == 0)
+			rc = forward_insert(programs[six], sides[i][0], target, e);
+	}
+	return rc;
 }
 
 int net_foreign_iptables(const struct net_host *h, struct err *e)
 {
-	static const char *const sides[] = {"--src-group", "--dst-group"};
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
-	for (size_t i = 0; rc == 0 && i < 2; i++) {
-		auto_free char *request =
-			xasprintf("list chain %s filter FORWARD\n", i ? "ip6" : "ip");
-		auto_buf chain = BUF_INIT(LIMIT_NFT_SCRIPT);
+	if (rc == 0)
+		rc = family_accept(h, false, e);
+	return rc < 0 ? rc : family_accept(h, true, e);
+}
 
-		if (nft_request(request, NFT_TERSE, &chain, NULL) < 0)
-			buf_reset(&chain);
-		for (size_t side = 0; rc == 0 && side < ARRAY_LEN(sides); side++)
-			if (!is_accepted(buf_text(&chain), side ? "oifgroup" : "iifgroup"))
-				rc = accept_in(programs[i], sides[side], e);
+/* A query for a table that does not exist would load the modules and create it. */
+bool net_foreign_legacy_in_use(void)
+{
+	static const char *const paths[] = {"/proc/thread-self/net/ip_tables_names",
+					    "/proc/thread-self/net/ip6_tables_names"};
+
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+		auto_buf names = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+		if (file_read_at(AT_FDCWD, paths[i], &names) == 0 &&
+		    strstr(buf_text(&names), "filter\n"))
+			return true;
 	}
-	return rc;
+	return false;
+}
+
+bool net_foreign_has_user_rules(void)
+{
+	static const char rule[] = "\n-A " DOCKER_USER " ";
+	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+	(void)net_foreign_rules(AF_INET, &text);
+	(void)net_foreign_rules(AF_INET6, &text);
+	for (const char *at = buf_text(&text); (at = strstr(at, rule)); at++)
+		if (!str_has_prefix(at + strlen(rule), "-j RETURN\n"))
+			return true;
+	return false;
 }
 
 /* ---- firewalld ---- */

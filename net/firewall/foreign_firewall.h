@@ -12,11 +12,13 @@
 #include "base/buf.h"
 #include "net/kernel/host.h"
 
+#define DOCKER_USER "DOCKER-USER" /* the chain for the operator's rules about containers */
+
 /*
  * Inserts rules that accept traffic of all Shoal bridges at the top of the iptables and ip6tables
- * FORWARD chains, where Docker and ufw drop, unless they exist. Runs the host's iptables binary,
- * which knows whether the host uses the legacy or the nftables backend. Returns 0 if it is not
- * installed.
+ * FORWARD chains, where Docker and ufw drop, unless they exist. It creates DOCKER-USER, whose rules
+ * come first if h->firewalled is set. Runs the host's iptables binary, which knows whether the host
+ * uses the legacy or the nftables backend. Returns 0 if it is not installed.
  */
 int net_foreign_iptables(const struct net_host *h, struct err *e);
 
@@ -25,6 +27,10 @@ int net_foreign_iptables(const struct net_host *h, struct err *e);
  * -ENOENT if the program is not installed.
  */
 int net_foreign_rules(uint8_t family, struct buf *ret);
+/* Returns whether that namespace has the filter table of iptables-legacy. It runs no program. */
+bool net_foreign_legacy_in_use(void);
+/* Returns whether its chain DOCKER-USER has more than Docker's RETURN. It runs iptables. */
+bool net_foreign_has_user_rules(void);
 
 /*
  * Adds the devices that are in no zone yet to firewalld's `trusted` zone, if firewalld has an

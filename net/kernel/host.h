@@ -32,6 +32,7 @@ struct net_host {
 	 * not Shoal's, like dockerd with ip-forward-no-drop=false.
 	 */
 	bool forward_guard;
+	bool firewalled; /* its firewall decides on published ports (net/firewall/admission.h) */
 	struct net_forward_watch *forward_watch; /* see net/bridge/forwarding.h; may be NULL */
 };
 

@@ -109,13 +109,14 @@ def test_a_default_keeps_ports_private(swarm):
     wait_reached(tasks, *outside(swarm, "w1"))
 
 
-def test_a_port_that_bypasses_the_firewall_is_named(swarm):
-    run(host(swarm, "w1"), "nft", "add table ip filter; add chain ip filter DOCKER-USER { drop; }")
-    try:
-        answering(swarm, "web", 0, ports=published(PORT))
-        wait_for("the warning", lambda: f"service web ({PORT}/tcp" in str(swarm.get("w1", "/info")["Warnings"]))
-    finally:
-        run(host(swarm, "w1"), "nft", "delete chain ip filter DOCKER-USER")
+def test_the_firewall_decides_who_reaches_a_port(make_cluster):
+    swarm = make_cluster(1, 0)
+    tasks = answering(swarm, "web", 1, ports=published(PORT), StopSignal="SIGKILL")
+    wait_reached(tasks, *outside(swarm, "m1"))
+    run(host(swarm, "m1"), "iptables", "-A", "INPUT", "-p", "tcp", "--dport", str(PORT), "-j", "REJECT")
+    wait_for("the port is closed", lambda: is_refused(*outside(swarm, "m1")))
+    run(host(swarm, "m1"), "iptables", "-F", "INPUT")
+    wait_reached(tasks, *outside(swarm, "m1"))
 
 
 @pytest.mark.slow

@@ -527,31 +527,21 @@ def test_an_encrypted_mesh_and_a_node_that_is_down(make_cluster):
 
 
 @pytest.mark.slow
-def test_ports_that_would_bypass_a_firewall_are_named(swarms):
+def test_ports_that_a_firewall_may_close_are_named(make_cluster):
+    swarms = Swarms(make_cluster)
     old, new = swarms.old, swarms.new
 
     def warned():
         lines = swarms.migrate("--dry-run", "bank").splitlines()
-        pattern = r"warning: node (\w+): service (.*) may be open to everyone.* DOCKER-USER.* label ([\w.-]*\w)"
+        pattern = r"warning: node (\w+): unlike under Docker, its firewall decides who reaches service (.*);"
         return {re.match(pattern, line).groups() for line in lines if line.startswith("warning:")}
 
     old.ask("m1", "POST", "/networks/create", {"Name": "bank_net", "Driver": "overlay"})
     for name, port, mode in (("db", 5432, "ingress"), ("cache", 6379, "host")):
         swarms.service("bank", name, task={"Networks": [{"Target": "bank_net"}]}, EndpointSpec={"Ports": [
             {"TargetPort": 80, "PublishedPort": port, "PublishMode": mode}]})
-    mesh = ("w1", "bank_db (5432/tcp)", "shoal.publish.on")
-    host_mode = ("w1", "bank_cache (6379/tcp)", "shoal.allow-from")
     assert not warned()
-    run(host(new, "w1"), "sh", "-ec", "iptables -N DOCKER-USER; iptables -A DOCKER-USER -i eth0 -j DROP")
-    try:
-        wait_for("w1 notices", lambda: "BypassedFirewall" in new.get("w1", "/info"))
-        assert warned() == {mesh, host_mode}
-        new.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1"}})
-        assert warned() == {host_mode}
-        new.update("m1", "/swarm", {"ServiceDefaults": {}})
-        old.update("m1", "/services/bank_cache",
-                   lambda spec: spec["Labels"].update({"shoal.allow-from": "10.9.0.0/16"}))
-        assert "warning: node w1: service bank_db (5432/tcp)" in (output := swarms.migrate("bank"))
-        assert output.count("warning:") == 1
-    finally:
-        run(host(new, "w1"), "sh", "-ec", "iptables -F DOCKER-USER; iptables -X DOCKER-USER")
+    run(host(new, "w1"), "iptables", "-A", "INPUT", "-p", "tcp", "--dport", "5432", "-j", "DROP")
+    wait_for("w1 notices", lambda: "HostFirewall" in new.get("w1", "/info"))
+    assert warned() == {("w1", "bank_db (5432/tcp)"), ("w1", "bank_cache (6379/tcp)")}
+    assert swarms.migrate("bank").count("warning: node w1") == 2

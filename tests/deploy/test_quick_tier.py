@@ -16,7 +16,7 @@ FEATURES = {
     "HTTP probes": "host/test_probes.py::test_an_http_probe_sets_the_health_without_a_process",
     "network policy": "cluster/test_network_policy.py::test_only_named_services_and_ports_are_admitted",
     "private ports": "cluster/test_mesh.py::test_a_default_keeps_ports_private",
-    "firewall warnings": "cluster/test_mesh.py::test_a_port_that_bypasses_the_firewall_is_named",
+    "host firewalls": "cluster/test_mesh.py::test_the_firewall_decides_who_reaches_a_port",
     "late addresses": "host/test_late_addresses.py::test_listeners_open_when_their_addresses_appear",
     "readiness": "cluster/test_readiness.py::test_an_unready_task_loses_its_traffic_and_gets_it_back",
     "health checks": "host/test_service_health.py::test_an_unhealthy_one_is_replaced",

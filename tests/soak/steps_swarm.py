@@ -215,19 +215,24 @@ def overlay(swarm):
     swarm.post("m1", "/networks/trace?target=site:80")
 
 
-@step("private defaults and firewall warnings", every=3)
-def exposure(swarm):
-    def is_reported():
-        return "service app (" in str(swarm.get("w1", "/info")["Warnings"])
+@step("private defaults", every=3)
+def private_default(swarm):
+    swarm.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1"}})
+    swarm.update("m1", "/swarm", {"ServiceDefaults": {}})
 
-    run(host(swarm, "w1"), "nft", "add table ip filter; add chain ip filter DOCKER-USER { drop; }")
+
+@step("host firewalls", every=3)
+def host_firewall(swarm):
+    run(host(swarm, "w1"), "nft", "table inet mine { chain input { type filter hook input priority 0; "
+        "tcp dport 9 drop; }; }")
     try:
-        eventually("a warning about the port", is_reported)
-        swarm.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1"}})
-        eventually("the end of the warning", lambda: not is_reported())
+        eventually("w1 has a firewall", lambda: swarm.get("w1", "/info").get("HostFirewall"))
+        made = swarm.ask("w1", "POST", "/containers/create",
+                         {"Image": IMAGE, "HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": "9"}]}}})
+        swarm.ask("w1", "DELETE", f"/containers/{made['Id']}")
+        assert "closes port 9/tcp" in str(made["Warnings"])
     finally:
-        swarm.update("m1", "/swarm", {"ServiceDefaults": {}})
-        run(host(swarm, "w1"), "nft", "delete chain ip filter DOCKER-USER")
+        run(host(swarm, "w1"), "nft", "delete table inet mine")
 
 
 @step("following a tag", every=3)

@@ -119,7 +119,7 @@ foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net
 		set_tests_properties(unit/${test} PROPERTIES COST 100)
 	endif()
 endforeach()
-set_tests_properties(unit/net/test_crash unit/net/test_bypassed unit/builder/cache/test_drafts
+set_tests_properties(unit/net/test_crash unit/builder/cache/test_drafts
 	unit/manager/test_dispatcher_scale unit/agent/test_restic PROPERTIES LABELS slow)
 if(SHOAL_SANITIZE) # Sanitizers make these more than ten times slower.
 	set_tests_properties(unit/net/test_balance unit/net/test_probe unit/net/test_tunnel_filter

@@ -192,6 +192,7 @@ struct rules_state {
 	bool check;                /* our nftables table must be verified */
 	bool outdated;             /* it must be rewritten because our settings changed */
 	bool passing;              /* our iptables and firewalld rules are being restored */
+	bool firewall_found;       /* host.firewalled follows it when the table is next rewritten */
 	bool failing;              /* restoring fails, and this has been logged */
 	unsigned faults;           /* nft_faults() when it was last rewritten */
 	uint64_t warned_ms;        /* loop time of the last warning; 0 if none */
@@ -214,11 +215,9 @@ struct maintenance {
 	struct net_forward_watch forward;
 	uv_poll_t poll;
 	bool running, again;
-	bool rules_changed;    /* since the last run began */
-	unsigned legacy;       /* the result of net_bypassed_legacy() */
-	uint64_t legacy_ms;    /* loop time at which it was last called */
-	bool failing;          /* updating the guard fails, and this has been logged */
-	struct net_ips uplink; /* the uplink's addresses, while published ports bypass a firewall */
+	bool rules_changed;   /* since the last run began */
+	uint64_t firewall_ms; /* loop time of the last search for a firewall */
+	bool failing;         /* updating the guard fails, and this has been logged */
 	struct strs warnings;
 };
 
@@ -227,7 +226,6 @@ struct network_warnings {
 	struct net_features features;
 	bool probed; /* `features` is valid */
 	struct strs blocks;
-	unsigned bypassed;         /* the firewalls in nftables that published ports bypass */
 	struct net_prefix *routes; /* the host's routes at the last check */
 	size_t n_routes;
 	bool has_peers; /* the swarm had other nodes at the last check */

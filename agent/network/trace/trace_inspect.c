@@ -181,7 +181,8 @@ static void traffic_list(const struct path *p, bool outside, struct net_diagnosi
 				.at = p->remote ? p->pair : p->frontend,
 				.to = end->ip,
 				.at_port = p->port.published,
-				.to_port = end->port};
+				.to_port = end->port,
+				.needs_admission = !p->remote};
 }
 
 static void firewall_check(struct path *p, bool outside)

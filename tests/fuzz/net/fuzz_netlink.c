@@ -14,7 +14,6 @@
  * Covers: net/policy/table.c:*_note net/balance/chain_upgrade.c net/firewall/watch.c:take,is_*
  * Covers: net/firewall/listing.c net/firewall/verdict.c net/firewall/exemptions.c
  * Covers: net/firewall/iptables_rules.c
- * Covers: net/firewall/bypassed.c:*_nftables,*_entries,*_returns,is_*
  */
 #include <linux/rtnetlink.h>
 #include <sched.h>
@@ -23,7 +22,6 @@
 #include "net/balance/chain_upgrade.h"
 #include "net/bridge/conntrack.h"
 #include "net/bridge/sockets.h"
-#include "net/firewall/bypassed.h"
 #include "net/firewall/exemptions.h"
 #include "net/firewall/iptables_rules.h"
 #include "net/firewall/listing.h"
@@ -227,7 +225,6 @@ static void nft_try(struct fuzz_input in)
 
 		(void)verdict_of(rules, chain, &known);
 		(void)verdict_of(rules, chain, &unknown);
-		(void)net_bypassed_nftables(rules);
 	}
 	json_decref(rules);
 }
@@ -247,18 +244,12 @@ static void iptables_try(struct fuzz_input in)
 		assert(!strpbrk(condition, ";\n#$\\"));
 }
 
-static void legacy_try(struct fuzz_input in)
-{
-	(void)net_bypassed_entries(AF_INET, in.p, in.n);
-	(void)net_bypassed_entries(AF_INET6, in.p, in.n);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct fuzz_case cases[] = {
 		{"links", links_try}, {"routes", routes_try},     {"neighbours", neighbours_try},
 		{"flows", flows_try}, {"tunnels", tunnels_try},   {"tables", tables_try},
-		{"nft", nft_try},     {"iptables", iptables_try}, {"legacy", legacy_try},
+		{"nft", nft_try},     {"iptables", iptables_try},
 	};
 
 	return fuzz_dispatch(cases, ARRAY_LEN(cases), data, size);

@@ -3,7 +3,6 @@
  */
 #include "unit/manager/controllers.h"
 
-#include "base/limits/network/exposure.h"
 #include "base/limits/swarm/problems.h"
 #include "manager/problems/scan.h"
 #include "manager/session/usage.h"
@@ -11,7 +10,6 @@
 #include "model/swarm/proxy.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
-#include "model/wire/exposure.h"
 
 #define SLOW ((LIMIT_PROBLEM_SLOW_MS + 1) * NS_PER_MS)
 #define RECENT ((LIMIT_PROBLEM_RECENT_MS + 1) * NS_PER_MS)
@@ -472,70 +470,6 @@ static void the_lines_of_a_warning_become_sentences(void **state)
 			    "No memory limit support. To enable it, reboot.");
 }
 
-static void the_longest_list_of_exposed_ports_keeps_its_remedy(void **state)
-{
-	auto_free char *name = xasprintf("%0100d", 0), *warning = NULL;
-	struct exposure x = {0};
-	struct strs ports = {0};
-
-	for (int i = 0; i <= LIMIT_EXPOSED_PORTS; i++)
-		strs_add(&ports, "65535/sctp");
-	for (int i = 0; i < LIMIT_EXPOSED_TEXT; i++)
-		exposure_add(&x, EXPOSURE_MESH, name, &ports);
-	warning = exposure_warning(&x, EXPOSURE_MESH, "ufw and the chain DOCKER-USER");
-	usage_add(
-		usage,
-		&(struct usage_report){.node.id = (char *)"n1", .findings.warnings = {&warning, 1}},
-		c->now);
-	assert_string_equal(found(), "ports-exposed:");
-	assert_non_null(
-		strstr(list.problems.v[0].message, "sctp and 1 more) and those of 248 more."));
-	assert_string_equal(list.problems.v[0].advice, exposure_remedies[EXPOSURE_MESH]);
-	strs_done(&ports);
-	free(x.text);
-}
-
-static void a_downgraded_manager_ignores_the_default_for_ports(void **state)
-{
-	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
-	struct node *n = controllers_edit(c, KIND_NODE, "n1");
-	struct changes batch;
-
-	n->manager = xcalloc(1, sizeof *n->manager);
-	n->description.feature_level = FEATURE_PUBLISH_ON - 1;
-	controllers_update(c, n);
-	assert_string_equal(found(), "");
-	cluster->spec.name = xstrdup("default");
-	cluster->spec.service_defaults = xcalloc(1, sizeof(struct service_defaults));
-	cluster->spec.service_defaults->publish_on = xstrdup("127.0.0.1");
-	changes_init(&batch);
-	changes_create(&batch, &cluster->o);
-	controllers_apply(c, &batch);
-	assert_string_equal(found(), "!ports-exposed:");
-}
-
-static void a_downgraded_manager_ignores_a_label_with_mixed_entries(void **state)
-{
-	struct node *n = controllers_edit(c, KIND_NODE, "n1");
-	struct service *s = object_new(KIND_SERVICE, "db", c->now);
-	struct changes batch;
-
-	n->manager = xcalloc(1, sizeof *n->manager);
-	n->description.feature_level = FEATURE_PUBLISH_ON - 1;
-	controllers_update(c, n);
-	s->spec.name = xstrdup("db");
-	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
-	strmap_set(&s->spec.labels, PUBLISH_ON_LABEL, "127.0.0.1:5432");
-	changes_init(&batch);
-	changes_create(&batch, &s->o);
-	controllers_apply(c, &batch);
-	assert_null(strstr(found(), "ports-exposed"));
-	s = controllers_edit(c, KIND_SERVICE, "db");
-	strmap_set(&s->spec.labels, PUBLISH_ON_LABEL, "127.0.0.1:5432,10.0.0.0/8");
-	controllers_update(c, s);
-	assert_non_null(strstr(found(), "!ports-exposed:"));
-}
-
 static void a_flood_of_warnings_is_bounded_and_hides_nothing_critical(void **state)
 {
 	const unsigned nodes = LIMIT_PROBLEMS / LIMIT_NODE_FINDINGS + 1;
@@ -721,9 +655,6 @@ int main(void)
 		CASE(a_problem_adds_the_id_to_a_duplicate_hostname),
 		CASE(a_full_disk_is_critical_and_names_the_largest_log),
 		CASE(the_lines_of_a_warning_become_sentences),
-		CASE(the_longest_list_of_exposed_ports_keeps_its_remedy),
-		CASE(a_downgraded_manager_ignores_the_default_for_ports),
-		CASE(a_downgraded_manager_ignores_a_label_with_mixed_entries),
 		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
 		CASE(a_large_service_takes_several_steps),
 		CASE(a_route_needs_the_proxy_valid_labels_and_a_node),

@@ -10,7 +10,6 @@
 #include "model/swarm/node.h"
 #include "model/swarm/service.h"
 #include "model/swarm/status_codes.h"
-#include "model/wire/exposure.h"
 #include "model/wire/session.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -167,13 +166,7 @@ static void a_rollback_is_automatic_by_its_flag_or_its_released_message(void **s
 /* These reach other nodes without a code, and the nodes of every release match them. */
 static void the_phrases_of_the_protocol_between_nodes_stay(void **state)
 {
-	auto_free char *ports = NULL;
-
 	assert_string_equal(SESSION_REMOVED, "node %s was removed from the swarm");
-	assert_string_equal(exposure_split("WARNING: These ports may be open to everyone, because "
-					   "published ports can bypass ufw: 80.\n         Remedy.",
-					   &ports),
-			    "Remedy.");
 }
 
 int main(void)
