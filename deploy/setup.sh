@@ -185,7 +185,7 @@ daemon_holds_data() {
 
 # Fails if the host's firewall would close a port that is in use once the unpacked package's daemon runs.
 ports_check() {
-	findings=$(/usr/bin/shoald --check 2>&1 | grep -A1 --no-group-separator '^error  *firewall ') || return 0
+	findings=$(/usr/lib/shoal/bin/shoald --check 2>&1 | grep -A1 --no-group-separator '^error  *firewall ') || return 0
 	printf '%s\n' "$findings" >&2
 	die "the previous daemon keeps running, because ports that are in use would close. Follow the remedies above before" \
 		"the next reboot, and then run dpkg --configure shoal, or with rpm, systemctl restart shoald"
@@ -195,6 +195,7 @@ ports_check() {
 # that does not start does not fail the package manager's transaction.
 package_configure() {
 	host_prepare
+	[ ! -e /run/shoal ] || ports_check
 	if [ -L "$OPT/current" ]; then
 		tarball_remove
 		units_relink
@@ -209,7 +210,6 @@ package_configure() {
 		if systemctl --quiet is-active shoald.service || systemctl --quiet is-failed shoald.service ||
 			[ "$(systemctl show --property=SubState --value shoald.service)" = auto-restart ] ||
 			{ { [ "$1" = install ] || [ ! -e /run/shoal ]; } && systemctl --quiet is-enabled shoald.service; }; then
-			[ "$1" = install ] || ports_check
 			daemon_restart || say "cannot start shoald; containers keep running. See: journalctl -u shoald"
 		fi
 	fi

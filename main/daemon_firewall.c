@@ -16,6 +16,7 @@
 #include "model/wire/blocked_proxy.h"
 #include "net/firewall/admission.h"
 #include "net/firewall/foreign_firewall.h"
+#include "net/firewall/nft.h"
 #include "net/published_ports.h"
 
 #define CONSENT_FILE "close-ports" /* in the exec root; the operator lets ports in use close */
@@ -83,7 +84,7 @@ struct ports_report {
 static void closing_report(const struct ports_report *r, const char *text, const char *remedy)
 {
 	auto_free char *both =
-		xasprintf("%s. To continue without that, run `touch %s`.", remedy, r->consent);
+		xasprintf("%s. To continue in spite of this, run `touch %s`.", remedy, r->consent);
 
 	report(r->check, r->level, text, r->level == FINDING_ERROR ? both : remedy);
 }
@@ -93,13 +94,17 @@ static bool closed_report(void *arg, const struct net_closed_port *p)
 	const struct ports_report *r = arg;
 	auto_free char *text = NULL, *remedy = NULL;
 
+	if (r->filtered && !p->commands)
+		return true;
 	if (r->filtered) {
 		text = xasprintf("%s; to open it, run %s", p->text, p->commands);
 		report(r->check, FINDING_OK, text, NULL);
 		return true;
 	}
 	text = xasprintf("once this daemon runs, %s. The port is in use, and open now", p->text);
-	remedy = xasprintf("To keep it open, run %s", p->commands);
+	remedy = p->commands ? xasprintf("To keep it open, run %s", p->commands)
+			     : xstrdup("Allow its clients in the input rules, which this check "
+				       "cannot evaluate");
 	closing_report(r, text, remedy);
 	return true;
 }
@@ -114,15 +119,19 @@ static int ports_report(const struct daemon_options *o, const struct net_host *h
 								     : FINDING_ERROR,
 				 .consent = consent};
 	struct net_host_ports ports = {0};
+	struct err lacking = ERR_INIT;
 	int rc = net_published_ports_read(h, &ports, e);
 
 	if (rc == 0)
 		rc = net_ports_closed(&ports, closed_report, &r, e);
-	if (ports.n && !r.filtered && net_foreign_has_user_rules())
+	if (ports.n && !r.filtered && net_admission_probe(h, &lacking) < 0)
+		closing_report(&r, err_text(&lacking), "Install those modules");
+	if (!r.filtered && nft_chain_has("inet", h->tag, "forward", "drop") &&
+	    net_foreign_has_user_rules())
 		closing_report(&r,
 			       "once this daemon runs, the rules in " DOCKER_USER
-			       " apply to the published ports that are in use",
-			       "Remove the rules that would drop their clients");
+			       " apply to the containers that are running",
+			       "Remove the rules that would drop their traffic");
 	free(ports.v);
 	return rc;
 }

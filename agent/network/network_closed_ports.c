@@ -20,6 +20,8 @@ static bool closed_note(void *arg, const struct net_closed_port *p)
 {
 	struct strs *found = arg;
 
+	if (!p->commands)
+		return true;
 	if (found->n == LIMIT_CLOSED_PORTS) {
 		strs_add(found, "further published ports are closed; `shoald --check` lists all");
 		return false;

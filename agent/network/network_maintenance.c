@@ -4,7 +4,6 @@
  * looks for a firewall, and once there is one, keeps net/firewall/admission.h installed.
  */
 #include "agent/network/networks.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/firewall.h"
 #include "base/log.h"
@@ -36,7 +35,7 @@ static void maintenance_run(struct net_op *op)
 	op->job.status = netns_enter(&visit, op->host.netns_fd, &op->job.err);
 	if (op->job.status < 0)
 		return;
-	if (op->host.firewalled && net_admission_ensure(&op->host, &e) < 0)
+	if (op->host.firewalled && net_admission_ensure(&op->host, false, &e) < 0)
 		*LIST_ADD(&u->warnings) = xasprintf("WARNING: %s", err_text(&e));
 	op->job.status = net_guard_update(&op->host, u->rules_changed, &op->job.err);
 	if (net_neighbour_limits_raise(NET_SYSCTL_DIR))
@@ -69,15 +68,7 @@ static void maintenance_end(struct net_op *op)
 		network_maintain(nets, false);
 }
 
-static bool publishes_ports(const struct networks *nets)
-{
-	for (const struct net_sandbox *s = nets->sandboxes; s; s = s->hh.next)
-		if (s->ports.n)
-			return true;
-	return mesh_network(nets)->up;
-}
-
-/* The kernel reports no changes of iptables-legacy, so the search is repeated while it matters. */
+/* The kernel reports no changes of iptables-legacy, so the search is repeated. */
 static bool firewall_search_is_due(struct networks *nets)
 {
 	struct maintenance *k = &nets->maintenance;
@@ -89,7 +80,7 @@ static bool firewall_search_is_due(struct networks *nets)
 	if (uv_now(nets->loop) - k->firewall_ms < LIMIT_LEGACY_POLL_MS)
 		return false;
 	k->firewall_ms = uv_now(nets->loop);
-	return publishes_ports(nets);
+	return true;
 }
 
 void network_maintain(struct networks *nets, bool rules_changed)

@@ -70,14 +70,13 @@ static void entry_chains(const struct mesh_site *site, uint8_t family, struct bu
 	const char *loopback = family == AF_INET ? "127.0.0.0/8" : "::1";
 
 	buf_addf(ret,
-		 "chain await_admission { meta mark set 0x%x; }\n"
-		 "chain unadmitted {\n"
-		 "  meta mark set meta l4proto . th dport map @ports goto await_admission\n"
-		 "  meta mark set $ip daddr . ct protocol . th dport map @ports_on "
-		 "goto await_admission; }\n"
+		 "set ports_keys { type inet_proto . inet_service; }\n"
+		 "set ports_on_keys { type $addr . inet_proto . inet_service; flags interval; }\n"
+		 "chain unadmitted { meta l4proto . th dport @ports_keys " ADMISSION_REQUEST "\n"
+		 "  $ip daddr . ct protocol . th dport @ports_on_keys " ADMISSION_REQUEST "; }\n"
 		 "chain nat_prerouting { type nat hook prerouting priority -101;\n"
 		 "  iifname \"%s\" goto mesh_request\n",
-		 ADMISSION_MARK, site->device);
+		 site->device);
 	if (site->firewalled) {
 		admission_match(ret);
 		buf_adds(ret, " fib daddr type local goto unadmitted\n");
@@ -299,6 +298,27 @@ static void mesh_items(const struct net_service *s, struct balance_items *ret)
 		balance_item(ret, "translated", "0x%x", nodes.mark);
 }
 
+/* Adds the keys of the maps `ports` and `ports_on`, which a rule cannot test without a mark. */
+static void firewalled_items(const struct net_service *s, struct balance_items *ret)
+{
+	char text[NET_PREFIX_TEXT];
+
+	mesh_items(s, ret);
+	LIST_EACH (p, &s->ports) {
+		const char *protocol = net_port_protocol_name(p->protocol);
+
+		LIST_EACH (on, &s->on) {
+			if (p->closed || !net_service_port_is_on(s, p, on))
+				continue;
+			if (on->len == 0)
+				balance_item(ret, "ports_keys", "%s . %u", protocol, p->published);
+			else
+				balance_item(ret, "ports_on_keys", "%s . %s . %u",
+					     net_prefix_format(on, text), protocol, p->published);
+		}
+	}
+}
+
 static int port_order(const void *pa, const void *pb)
 {
 	const struct net_service_port *a = pa, *b = pb;
@@ -353,8 +373,10 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 		    struct err *e)
 {
 	struct mesh_site own = {.mesh = m, .firewalled = h->firewalled};
-	const struct balance_site site = {
-		&own, mesh_base, mesh_items, {true, m->ipv6 || m->data_ip.family == AF_INET6}};
+	const struct balance_site site = {&own,
+					  mesh_base,
+					  h->firewalled ? firewalled_items : mesh_items,
+					  {true, m->ipv6 || m->data_ip.family == AF_INET6}};
 	auto_buf script = BUF_INIT(LIMIT_BALANCE_SCRIPT);
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);

@@ -131,15 +131,14 @@ static void add_admission(struct buf *s, const char *tag)
 		 "set ports6_keys { type inet_proto . inet_service; }\n"
 		 "set ports_at_keys { type ipv4_addr . inet_proto . inet_service; }\n"
 		 "set ports_at6_keys { type ipv6_addr . inet_proto . inet_service; }\n"
-		 "chain await_admission { meta mark set 0x%x; }\n"
 		 "chain unadmitted {\n"
-		 "  ip daddr . meta l4proto . th dport @ports_at_keys goto await_admission\n"
-		 "  ip6 daddr . meta l4proto . th dport @ports_at6_keys goto await_admission\n"
-		 "  meta nfproto ipv4 meta l4proto . th dport @ports_keys goto await_admission\n"
-		 "  ip6 saddr != fe80::/10 meta l4proto . th dport @ports6_keys "
-		 "goto await_admission; }\n"
+		 "  ip daddr . meta l4proto . th dport @ports_at_keys " ADMISSION_REQUEST "\n"
+		 "  ip6 daddr . meta l4proto . th dport @ports_at6_keys " ADMISSION_REQUEST "\n"
+		 "  meta nfproto ipv4 meta l4proto . th dport @ports_keys " ADMISSION_REQUEST "\n"
+		 "  ip6 saddr != fe80::/10 meta l4proto . th dport @ports6_keys " ADMISSION_REQUEST
+		 "; }\n"
 		 "chain dnat_in { ",
-		 tag, ADMISSION_MARK);
+		 tag);
 	admission_match(s);
 	buf_adds(s, " fib daddr type local goto unadmitted; }\n}\n");
 }

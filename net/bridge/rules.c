@@ -112,7 +112,7 @@ int net_rules_restore(const struct net_host *h, const struct net_rules *r, bool 
 	if (rc == 0)
 		rc = netns_enter(&visit, h->netns_fd, e);
 	if (rc == 0 && h->firewalled) /* the agent's periodic check reports a failure */
-		(void)net_admission_ensure(h, NULL);
+		(void)net_admission_ensure(h, true, NULL);
 	if (rc == 0 && if_broken && is_whole(h, r))
 		return 0;
 	if (rc == 0)

@@ -23,6 +23,8 @@
 
 #define TABLE "shoal_%s_admission"
 #define OWN_CHAINS 6 /* three in each address family */
+#define ADMISSION_MARK 0x73680005u
+#define ADMISSION_LABEL "115"
 #define LOOPBACK_INDEX 1
 #define FILTER_PRIORITY 0x7368 /* deploy/setup.sh removes the filter by it */
 
@@ -108,7 +110,7 @@ bool net_admission_exists(const struct net_host *h)
  * The copy would need the interface's own MAC address, which the program does not know. It gets a
  * multicast address instead, and the prerouting chain then marks it as sent to this host.
  */
-static int filter_attach(struct err *e)
+static int filter_attach(bool renew, struct err *e)
 {
 	enum { RESULT, ARG1, ARG2, ARG3, ARG4, ARG5, DEVICE, STACK = BPF_REG_10 };
 	static const struct bpf_insn code[] = {
@@ -132,25 +134,26 @@ static int filter_attach(struct err *e)
 		{BPF_ALU | BPF_MOV, RESULT, 0, 0, TC_ACT_UNSPEC},
 		{BPF_JMP | BPF_EXIT, 0, 0, 0, 0},
 	};
+	static const struct bpf_filter filter = {.name = "shoal_admission",
+						 .code = code,
+						 .length = ARRAY_LEN(code),
+						 .device = LOOPBACK_INDEX,
+						 .egress = true,
+						 .protocol = ETH_P_ALL,
+						 .priority = FILTER_PRIORITY};
 	auto_close int nl = -1;
 	int rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
 
-	return rc < 0 ? rc
-		      : bpf_filter_attach(nl,
-					  &(struct bpf_filter){.name = "shoal_admission",
-							       .code = code,
-							       .length = ARRAY_LEN(code),
-							       .device = LOOPBACK_INDEX,
-							       .egress = true,
-							       .protocol = ETH_P_ALL,
-							       .priority = FILTER_PRIORITY},
-					  e);
+	if (rc < 0 || (!renew && bpf_filter_exists(nl, &filter)))
+		return rc;
+	return bpf_filter_attach(nl, &filter, e);
 }
 
 /*
  * The label is set before the mangle chains, which may overwrite the mark. A copy that has not been
  * returned to its interface is dropped. `dup` sets IPv4's DF flag, which would keep a datagram that
- * arrived in fragments from being forwarded.
+ * arrived in fragments from being forwarded. It also counts a hop, which ends the loop of a copy
+ * that has lost its mark.
  */
 static void table_write(const char *tag, bool six, struct buf *ret)
 {
@@ -164,15 +167,18 @@ static void table_write(const char *tag, bool six, struct buf *ret)
 		 "chain prerouting { type filter hook prerouting priority -199;\n"
 		 "  meta mark 0x%x goto admit; }\n"
 		 "chain input { type filter hook input priority 2147483646;\n"
-		 "  meta mark 0x%x meta pkttype host dup to %s device lo drop; }\n}\n",
+		 "  ct label " ADMISSION_LABEL_WAITING
+		 " ct status ! confirmed meta pkttype host %s > 1 meta mark set 0x%x "
+		 "dup to %s device lo drop; }\n}\n",
 		 table, table, table, six ? "" : "ip protocol udp ip frag-off set 0",
-		 ADMISSION_MARK, ADMISSION_MARK, six ? "::1" : "127.0.0.1");
+		 ADMISSION_MARK, six ? "ip6 hoplimit" : "ip ttl", ADMISSION_MARK,
+		 six ? "::1" : "127.0.0.1");
 }
 
-int net_admission_ensure(const struct net_host *h, struct err *e)
+int net_admission_ensure(const struct net_host *h, bool renew, struct err *e)
 {
 	auto_buf script = BUF_INIT(LIMIT_NFT_SCRIPT);
-	int rc = filter_attach(e);
+	int rc = filter_attach(renew, e);
 
 	if (rc == 0 && !net_admission_exists(h)) {
 		table_write(h->tag, false, &script);
@@ -184,4 +190,12 @@ int net_admission_ensure(const struct net_host *h, struct err *e)
 				    "needs the modules sch_ingress, cls_bpf, nft_dup_ipv4 and "
 				    "nft_dup_ipv6 to apply the host's firewall to them")
 		      : 0;
+}
+
+int net_admission_probe(const struct net_host *h, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = netns_enter_new(&visit, e);
+
+	return rc < 0 ? rc : net_admission_ensure(h, true, e);
 }

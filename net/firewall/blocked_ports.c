@@ -35,7 +35,8 @@ struct examination {
 	struct host_rules *host;
 	const struct net_listener *listener; /* its second port may be 0 */
 	const char *protocol;
-	bool published;                      /* only the input chains count */
+	bool published;  /* only the input chains count */
+	bool *uncertain; /* is set if a chain may drop connections on the uplink; may be NULL */
 	struct net_link_addresses addresses; /* at which other hosts reach the listener */
 	char uplink[NET_IFNAME_MAX];         /* "" if none of them is on the default route's link */
 	uint8_t family;                      /* that is being examined */
@@ -51,8 +52,9 @@ static bool chain_has(const json_t *chain, const char *key, const char *value)
 	return strcmp(verdict_text(chain, key), value) == 0;
 }
 
-static bool chain_drops(const json_t *rules, const json_t *chain, const struct net_link_address *a,
-			const char *protocol, unsigned port)
+static enum verdict chain_verdict(const json_t *rules, const json_t *chain,
+				  const struct net_link_address *a, const char *protocol,
+				  unsigned port)
 {
 	const struct verdict_packet p = {.in = a->device,
 					 .ipv6 = a->ip.family == AF_INET6,
@@ -61,7 +63,7 @@ static bool chain_drops(const json_t *rules, const json_t *chain, const struct n
 					 .port = port,
 					 .from_public = true};
 
-	return verdict_of(rules, chain, &p) == VERDICT_DROPS;
+	return verdict_of(rules, chain, &p);
 }
 
 /*
@@ -75,13 +77,17 @@ static bool port_is_blocked(const struct examination *x, const json_t *rules, co
 
 	LIST_EACH (a, &x->addresses) {
 		bool on_uplink = !*x->uplink || strcmp(a->device, x->uplink) == 0;
+		enum verdict v;
 
 		if (a->ip.family != x->family)
 			continue;
-		if (chain_drops(rules, chain, a, x->protocol, port))
+		v = chain_verdict(rules, chain, a, x->protocol, port);
+		if (x->uncertain && on_uplink && v == VERDICT_UNKNOWN)
+			*x->uncertain = true;
+		if (v == VERDICT_DROPS)
 			blocked |= on_uplink;
-		else if (on_uplink ||
-			 chain_drops(rules, chain, a, x->protocol, VERDICT_UNUSED_PORT))
+		else if (on_uplink || chain_verdict(rules, chain, a, x->protocol,
+						    VERDICT_UNUSED_PORT) == VERDICT_DROPS)
 			return false;
 	}
 	return blocked;
@@ -456,11 +462,13 @@ static bool port_examine(const struct examination *all, const struct net_host_po
 			 bool (*found)(void *arg, const struct net_closed_port *p), void *arg)
 {
 	const struct net_listener listener = {.ports = {v->port}};
+	bool uncertain = false;
 	CLEANUP(examination_done)
 	struct examination x = {.host = all->host,
 				.listener = &listener,
 				.protocol = v->protocol,
-				.published = true};
+				.published = true,
+				.uncertain = &uncertain};
 	auto_free char *names = NULL, *text = NULL, *commands = NULL, *advice = NULL;
 
 	for (size_t i = 0; i < n; i++) {
@@ -472,8 +480,11 @@ static bool port_examine(const struct examination *all, const struct net_host_po
 		family_examine(&x, AF_INET);
 		family_examine(&x, AF_INET6);
 	}
-	if (!x.commands.n)
-		return true;
+	if (!x.commands.n) {
+		text = xasprintf("the host's firewall may close port %u/%s to some or all clients",
+				 v->port, v->protocol);
+		return !uncertain || found(arg, &(struct net_closed_port){text, NULL});
+	}
 	names = firewalls_join(&x);
 	text = xasprintf("the host's firewall (%s) closes port %u/%s to other hosts%s", names,
 			 v->port, v->protocol, x.blocked[0] ? "" : " over IPv6");

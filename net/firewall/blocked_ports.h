@@ -44,12 +44,12 @@ struct net_host_ports {
 
 struct net_closed_port {
 	const char *text;     /* such as "ufw keeps port 80/tcp closed to other hosts" */
-	const char *commands; /* such as "`ufw allow 80/tcp`" */
+	const char *commands; /* such as "`ufw allow 80/tcp`"; NULL if it only may be closed */
 };
 
 /*
  * Like net_ports_blocked(), for published ports, which it sorts. It calls `found` once for each
- * number and protocol that an input chain blocks, until that returns false.
+ * number and protocol that an input chain blocks or may block, until that returns false.
  */
 int net_ports_closed(struct net_host_ports *ports,
 		     bool (*found)(void *arg, const struct net_closed_port *p), void *arg,

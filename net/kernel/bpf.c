@@ -34,16 +34,38 @@ static int program_load(const struct bpf_filter *f, struct err *e)
 	return bpf_call(BPF_PROG_LOAD, &attr, "load a BPF program", e);
 }
 
+static struct tcmsg filter_address(const struct bpf_filter *f)
+{
+	return (struct tcmsg){
+		.tcm_ifindex = f->device,
+		.tcm_handle = 1,
+		.tcm_parent = TC_H_MAKE(TC_H_INGRESS, f->egress ? TC_H_MIN_EGRESS : 0),
+		.tcm_info = TC_H_MAKE((uint32_t)f->priority << 16, htons(f->protocol))};
+}
+
+static int filter_note(void *arg, const struct nlmsghdr *m)
+{
+	*(bool *)arg = m != NULL;
+	return 0;
+}
+
+bool bpf_filter_exists(int nl, const struct bpf_filter *f)
+{
+	const struct tcmsg filter = filter_address(f);
+	auto_batch b = NL_BATCH_INIT;
+	bool found = false;
+
+	nl_begin(&b, "list a device's filters", 0, RTM_GETTFILTER, 0, &filter, sizeof filter);
+	nl_end(&b);
+	return nl_dump(nl, &b, filter_note, &found, NULL) == 0 && found;
+}
+
 int bpf_filter_attach(int nl, const struct bpf_filter *f, struct err *e)
 {
 	const struct tcmsg qdisc = {.tcm_ifindex = f->device,
 				    .tcm_handle = TC_H_MAJ(TC_H_INGRESS),
 				    .tcm_parent = TC_H_INGRESS};
-	const struct tcmsg filter = {
-		.tcm_ifindex = f->device,
-		.tcm_handle = 1,
-		.tcm_parent = TC_H_MAKE(qdisc.tcm_handle, f->egress ? TC_H_MIN_EGRESS : 0),
-		.tcm_info = TC_H_MAKE((uint32_t)f->priority << 16, htons(f->protocol))};
+	const struct tcmsg filter = filter_address(f);
 	auto_close int program = program_load(f, e);
 	auto_batch b = NL_BATCH_INIT;
 

@@ -29,3 +29,5 @@ struct bpf_filter {
  * exits. `nl` is a route socket in the device's namespace.
  */
 int bpf_filter_attach(int nl, const struct bpf_filter *f, struct err *e);
+/* Returns whether the device has a filter with that direction and priority. */
+bool bpf_filter_exists(int nl, const struct bpf_filter *f);

@@ -198,11 +198,14 @@ def test_nftables_through_reloads_and_a_reboot(swarm):
             nftables(swarm, *friend)
             wait_table(swarm, ALL, set())
         run(host(swarm, "w1"), "tc", "qdisc", "delete", "dev", "lo", "clsact")
+        wait_table(swarm, ALL, set())
         swarm.tool("crash", "w1")
         swarm.tool("start", "w1")
         nftables(swarm, *friend)
         wait_table(swarm, ALL, set())
-    nftables(swarm, 'iifname "eth0" th dport { 5433, 8082 }')
+    nftables(swarm, 'iifname "eth0" th dport { 5433, 8082 } meta mark 7')
+    run(host(swarm, "w1"), "nft", "table inet marks { chain early { type filter hook prerouting priority mangle; "
+        "ct state new fib daddr type local meta mark set 7; }; }")
     wait_table(swarm, {5433, 8082}, {5433, 8082})
 
 
@@ -214,6 +217,14 @@ def test_iptables(swarm, backend):
                  f"-A INPUT -s {STRANGER[address]} -p udp -m multiport ! --dports 6379 -j DROP",
                  "-t mangle -A PREROUTING -i eth0 -m conntrack --ctstate NEW -j CONNMARK --restore-mark")
     wait_table(swarm, ALL, {6379})
+
+
+def test_a_port_on_some_addresses_follows_the_firewall(swarm):
+    nftables(swarm, f"ip saddr {FRIEND[W1]}", "tcp sport 2377")
+    wait_for("w1 has a firewall", lambda: swarm.get("w1", "/info").get("HostFirewall"))
+    answering(swarm, "db", 1, [], published(5432), {"shoal.publish.on": "10.200.1.0/24"}, StopSignal="SIGKILL")
+    wait_for("the friend is admitted", lambda: reaches(swarm, FRIEND, 5432))
+    assert not reaches(swarm, STRANGER, 5432)
 
 
 def test_docker_user_sees_the_interface_and_outlasts_a_reload(swarm, tmp_path):
@@ -295,8 +306,10 @@ def test_the_check_fails_while_a_port_in_use_would_close(swarm):
     for text in errors()[:2]:
         run(host(swarm, "w1"), "sh", "-c", text.split("`")[1])
     iptables(swarm, "iptables", "-A DOCKER-USER -s 192.0.2.1 -j DROP")
-    last, docker_user = errors()
-    assert "DOCKER-USER" in docker_user
+    run(host(swarm, "w1"), "nft", "add set inet mine banned { type ipv4_addr; }; "
+        "add rule inet mine input udp dport 8081 ip saddr @banned drop")
+    uncertain, last, docker_user = errors()
+    assert "may close port 8081/udp" in uncertain and "DOCKER-USER" in docker_user
     swarm.inside("w1", *last.split("`")[3].split())
     assert not errors()
     swarm.tool("start", "w1")
