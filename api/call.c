@@ -14,7 +14,9 @@
 
 #include "api/error.h"
 #include "api/extension.h"
+#include "api/withhold.h"
 #include "base/clock.h"
+#include "base/http/http_filter.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/oidc.h"
@@ -31,6 +33,7 @@ struct call {
 	const char *message; /* see call_explain() */
 	int64_t begin_ns;    /* 0 unless requests are measured */
 	struct strs warnings;
+	struct withholder *withholder; /* NULL until a reader gets JSON */
 	void *state;
 	void (*gone)(struct api_req *r);
 	void (*done)(void *state);
@@ -65,6 +68,7 @@ static void call_done(void *state)
 	free(c->r.detail);
 	strs_done(&c->r.changes);
 	strs_done(&c->warnings);
+	free(c->withholder);
 	free(c);
 }
 
@@ -362,11 +366,26 @@ static void call_refuse_path(struct api_req *r)
 	api_reply_status(r, 404, "page not found");
 }
 
+/* Filters the body of a reader's response. The type of every JSON format contains "json". */
+static void call_withhold(void *arg, const char *type, const char *p, size_t n, struct buf *ret)
+{
+	struct call *c = arg;
+
+	if (!c->withholder && strstr(str_or_empty(type), "json"))
+		c->withholder = withholder_new();
+	if (c->withholder)
+		withholder_feed(c->withholder, p, n, ret);
+	else
+		(void)buf_add(ret, p, n);
+}
+
 /* Serves a request whose caller is known. */
 static void call_dispatch(struct call *c)
 {
 	struct api_req *r = &c->r;
 
+	if (role_gets_no_values(r->role))
+		http_reply_filter(r->http, call_withhold, c);
 	if (r->name &&
 	    (version_check(c->version, &r->minor, &r->err) < 0 || role_check(r, &r->err) < 0))
 		api_reply_error(r, &r->err);

@@ -11,6 +11,7 @@
 #include "agent/engine/engine_logs.h"
 #include "api/cluster/log_reading.h"
 #include "api/container/containers.h"
+#include "api/withhold.h"
 #include "api/error.h"
 #include "api/heartbeat.h"
 #include "base/limits/container.h"
@@ -41,9 +42,11 @@ static void reading_gone(struct api_req *r)
 }
 
 /* Returns the sorted attributes. Neither a label nor a node can replace the IDs among them. */
-static char *entry_details(const struct service_log_entry *entry)
+static char *entry_details(const struct service_log_entry *entry, enum access_role role)
 {
-	const char *own = str_or_empty(entry->details);
+	const char *sent = str_or_empty(entry->details);
+	auto_free char *withheld = role_gets_no_values(role) ? withhold_log_attributes(sent) : NULL;
+	const char *own = withheld ? withheld : sent;
 	auto_free char *copy =
 		xstrndup(own, MIN_OF(strcspn(own, " \n"), (size_t)LIMIT_LOG_ATTRIBUTES * 3));
 	CLEANUP(strmap_done) struct strmap all = {0};
@@ -86,7 +89,7 @@ static void logs_on_warning(void *arg, const char *text)
 static bool logs_on_entry(void *arg, const struct service_log_entry *entry)
 {
 	struct reading *f = arg;
-	auto_free char *details = f->details ? entry_details(entry) : NULL;
+	auto_free char *details = f->details ? entry_details(entry, f->request->role) : NULL;
 
 	reply_begin(f);
 	log_out_entry(&f->out, entry->stream, entry->time_ns, details, entry->text, entry->n);

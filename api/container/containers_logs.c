@@ -11,6 +11,7 @@
 #include "api/container/containers.h"
 #include "api/container/log_out.h"
 #include "api/json_stream.h"
+#include "api/withhold.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -81,7 +82,7 @@ int containers_logs_options(struct api_req *r, struct engine_logs_options *ret, 
 struct following {
 	struct engine_logs *logs;
 	struct log_out out;
-	bool details;
+	bool details, withholds;
 	char *text; /* the details of the next entry */
 };
 
@@ -107,7 +108,8 @@ static void on_details(void *arg, const char *text)
 {
 	struct following *f = arg;
 
-	str_set(&f->text, text);
+	free(f->text);
+	f->text = f->withholds ? withhold_log_attributes(text) : xstrdup(text);
 }
 
 static bool logs_on_entry(void *arg, int stream, int64_t time_ns, const char *p, size_t n)
@@ -184,6 +186,7 @@ void container_logs_handler(struct api_req *r)
 	log_out_init(&f->out, c->config.tty, query_bool(r->query, "timestamps", false));
 	f->out.json = json;
 	f->details = query_bool(r->query, "details", false);
+	f->withholds = role_gets_no_values(r->role);
 	api_req_own(r, f, follow_gone, follow_free);
 	f->logs = engine_logs(r->ctx, c, &options, &ops, f, &r->err);
 	if (!f->logs) {

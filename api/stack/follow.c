@@ -103,9 +103,6 @@ static void follow_view_fill(const struct api_req *r, struct manager *m,
 				    .pending = poll->pending,
 				    .deploying = xstrdup(poll->deploying)};
 	table_copy(&follow_spec_table, &ret->spec, &f->spec);
-	LIST_EACH (v, &ret->spec.variables)
-		if (!caller_reads_sources(r))
-			str_set(&v->value, "(withheld)");
 	follow_state_fill(r, m, f, poll, ret);
 	commit_drift_each(manager_store(m), f, drift_add, ret);
 	for (size_t i = f->outcomes.n; i-- > 0;)

@@ -11,6 +11,7 @@
 
 #include "api/stack/stacks.h"
 #include "base/clock.h"
+#include "api/withhold.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"
@@ -637,6 +638,21 @@ static void mode_convert(struct stack_generator *g, const struct service_spec *s
 		unexpressed_add(g, "Mode.ReplicatedJob.MaxConcurrent");
 }
 
+/* Replaces `*spec` with what a reader gets, and reports that the file then lacks something. */
+static void values_withhold(struct stack_generator *g, json_t **spec)
+{
+	auto_free struct withholder *w = withholder_new();
+	auto_free char *text = json_dumps(*spec, JSON_COMPACT);
+	auto_buf filtered = BUF_INIT(SIZE_MAX / 2);
+
+	withholder_feed(w, text, strlen(text), &filtered);
+	if (strcmp(text, buf_text(&filtered)) == 0)
+		return;
+	unexpressed_add(g, "the values of variables and options, which the role read does not get");
+	json_decref(*spec);
+	*spec = json_loads(buf_text(&filtered), 0, NULL);
+}
+
 void stack_generator_add(struct stack_generator *g, const struct service_spec *spec)
 {
 	json_auto_t *from = json_of(&service_spec_table, spec);
@@ -649,6 +665,8 @@ void stack_generator_add(struct stack_generator *g, const struct service_spec *s
 		unexpressed_add(g, "the whole service, whose name does not begin with the stack's");
 		return;
 	}
+	if (g->withholds)
+		values_withhold(g, &from);
 	g->service = json_pack("{ss}", "image", image_as_written(spec));
 	for (const struct service_setting *s = service_settings; s->flag; s++)
 		setting_apply(g, s, from);

@@ -12,6 +12,7 @@ struct stack_generator {
 	const struct store *store;
 	const struct access_token *token; /* may be NULL */
 	const char *stack;
+	bool withholds; /* see api/withhold.h */
 	struct strs
 		*unexpressed; /* receives "OBJECT: FIELD" for each setting that the file lacks */
 

@@ -13,6 +13,7 @@
 #include "api/error.h"
 #include "api/stack/change.h"
 #include "api/stack/generate.h"
+#include "api/withhold.h"
 #include "api/stack/ship.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
@@ -249,6 +250,7 @@ static void source_generate(const struct api_req *r, const struct store *store,
 	struct stack_generator g = {.store = store,
 				    .token = r->token,
 				    .stack = view->name,
+				    .withholds = role_gets_no_values(r->role),
 				    .unexpressed = &view->unexpressed};
 	auto_buf text = BUF_INIT(SIZE_MAX / 2); /* the stack's size bounds it */
 

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <uv.h>
 
+#include "base/http/http_filter.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
 
@@ -219,6 +220,8 @@ struct http_req {
 	struct buf response;
 	struct http_pull pull;
 	struct http_stream *stream;
+	http_filter_fn filter; /* or NULL */
+	void *filter_arg;
 	struct http_hijack_cb hijack;
 	const char *protocol; /* of an upgrade; NULL for Docker's raw stream */
 };

@@ -31,6 +31,7 @@ struct http_stream {
 	struct http_req *req;   /* held by the handler until end or abort */
 	struct buf queue;
 	size_t off;
+	struct buf filtered; /* taken from the queue, and not yet sent */
 	bool ended, aborted, lost, refused;
 	void (*drain)(struct http_stream *st, void *data);
 	void *drain_data;
@@ -105,6 +106,27 @@ void http_response_begin(struct http_req *req, enum http_response_kind kind, int
 		req->replied(req->replied_arg, status);
 }
 
+/* The filter */
+
+void http_reply_filter(struct http_req *req, http_filter_fn filter, void *arg)
+{
+	req->filter = filter;
+	req->filter_arg = arg;
+}
+
+/* Replaces the contents of `body` with the filter's output, which may exceed the buffer's limit. */
+static void body_filter(const struct http_req *req, struct buf *body)
+{
+	struct buf out = BUF_INIT(SIZE_MAX / 2);
+
+	if (!req->filter || body->len == 0)
+		return;
+	out.secret = body->secret;
+	req->filter(req->filter_arg, req->type, body->p, body->len, &out);
+	buf_done(body);
+	*body = out;
+}
+
 /* Whole responses */
 
 void http_reply(struct http_req *req, int status, const char *type, struct buf *body)
@@ -113,6 +135,7 @@ void http_reply(struct http_req *req, int status, const char *type, struct buf *
 	if (body) {
 		req->response = *body;
 		*body = (struct buf){.max = body->max};
+		body_filter(req, &req->response);
 	}
 	/* The library accepts no response once the client has stopped sending mid-body. */
 	if (req->phase == HTTP_REQ_TRUNCATED) {
@@ -172,18 +195,20 @@ static ssize_t pull_read(void *cls, uint64_t pos, char *to, size_t max)
 	struct puller *p = cls;
 	size_t n;
 
-	if (p->conn->req && p->conn->req->cut)
+	if (!p->conn->req || p->conn->req->cut)
 		return MHD_CONTENT_READER_END_WITH_ERROR;
 	if (p->off == p->out.len) {
 		int rc = 0;
 
 		buf_reset(&p->out);
+		p->out.max = LIMIT_HTTP_ANSWER;
 		p->off = 0;
 		if (!p->ended)
 			rc = p->pull.pull(p->pull.data, &p->out);
 		if (rc < 0 || buf_status(&p->out) < 0)
 			return MHD_CONTENT_READER_END_WITH_ERROR;
 		p->ended = rc == 0;
+		body_filter(p->conn->req, &p->out);
 		if (p->out.len == 0)
 			return p->ended ? MHD_CONTENT_READER_END_OF_STREAM
 					: http_conn_yield(p->conn);
@@ -223,6 +248,7 @@ static void stream_unref(struct http_stream *st)
 	if (--st->refs > 0)
 		return;
 	buf_done(&st->queue);
+	buf_done(&st->filtered);
 	free(st);
 }
 
@@ -350,13 +376,35 @@ static size_t stream_take(struct http_stream *st, char *to, size_t max)
 	return n;
 }
 
+/* Like stream_take(), through the request's filter. Returns 0 only if nothing is left to send. */
+static size_t stream_take_filtered(struct http_stream *st, const struct http_req *req, char *to,
+				   size_t max)
+{
+	size_t n;
+
+	while (st->filtered.len == 0 && st->queue.len > st->off) {
+		n = stream_take(st, to, max);
+		st->filtered.max = SIZE_MAX / 2;
+		req->filter(req->filter_arg, req->type, to, n, &st->filtered);
+	}
+	n = MIN_OF(max, st->filtered.len);
+	if (n > 0) {
+		memcpy(to, st->filtered.p, n);
+		buf_shift(&st->filtered, n);
+	}
+	return n;
+}
+
 static ssize_t stream_read(void *cls, uint64_t pos, char *to, size_t max)
 {
 	struct http_stream *st = cls;
 	struct http_conn *c = st->conn;
+	size_t n;
 
-	if (st->aborted || !c || (c->req && c->req->cut))
+	if (st->aborted || !c || !c->req || c->req->cut)
 		return MHD_CONTENT_READER_END_WITH_ERROR;
+	if (c->req->filter && (n = stream_take_filtered(st, c->req, to, max)) > 0)
+		return (ssize_t)n;
 	if (st->queue.len > st->off)
 		return (ssize_t)stream_take(st, to, max);
 	if (st->ended)

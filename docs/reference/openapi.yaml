@@ -12,6 +12,9 @@ info:
     role does not permit gets 403. Unless an operation says otherwise, it must be sent to a manager. A worker, or a
     manager that cannot reach a leader, answers 503.
 
+    In every response, the role `read` gets `(withheld)` in place of the values of variables, log options and volume
+    options, and of the paths in the access log.
+
     Docker's `POST /images/{name}/tag` takes the query parameter `digest` in place of `tag`. It gives the image the
     name `repo@digest` on this node, which can be a worker. The daemon cannot verify the digest, so it does not offer
     the image to other nodes under that name. It answers 400 for an invalid digest or together with a tag, and 409 if

@@ -120,8 +120,11 @@ def test_a_team_sees_only_its_services_and_no_earlier_owner(swarm):
     routed(swarm, "blog_web", "blog.localhost", "blog")
     for path, name in ("/own", NAME), ("/foreign", "blog.localhost"), ("/unrouted", "other.localhost"):
         visit(swarm, "w1", path, name)
-    team = Client(swarm, token(swarm, "shop", "read", Stacks=["shop"]))
+    team = Client(swarm, token(swarm, "shop", "deploy", Stacks=["shop"]))
     team.wait_status("m1", 200)
+    for name, scope in ("viewer", []), ("shop-viewer", ["shop"]):
+        shown = Client(swarm, token(swarm, name, "read", Stacks=scope)).ask("m1", path="/proxy/logs").body
+        assert {json.loads(line)["Path"] for line in shown.splitlines()} == {"(withheld)"}
     for query in "", "?tail=1", "?service=shop_web":
         rows = [json.loads(line) for line in team.ask("m1", path=f"/proxy/logs{query}").body.splitlines()]
         assert [row["Path"] for row in rows if row["Path"] != "/"] == ["/own"]
@@ -149,11 +152,11 @@ def test_a_team_keeps_the_requests_of_its_removed_stack_and_the_next_team_gets_n
         return [(row["Service"], row["Path"]) for row in rows if row["Path"] != "/"]
 
     routed(swarm, "wiki_web", NAME, "wiki")
-    owner = Client(swarm, token(swarm, "owner", "read", Stacks=["wiki"]))
+    owner = Client(swarm, token(swarm, "owner", "deploy", Stacks=["wiki"]))
     owner.wait_status("m1", 200)
     visit(swarm, "w1", "/earlier")
     swarm.ask("m1", "DELETE", "/stacks/wiki")
-    heir = Client(swarm, token(swarm, "heir", "read", Stacks=["wiki"]))
+    heir = Client(swarm, token(swarm, "heir", "deploy", Stacks=["wiki"]))
     assert (seen(owner), seen(heir)) == ([("wiki_web", "/earlier")], [])
     for query in "?service=wiki_web", "?service=wiki_web&follow=1":
         assert seen(owner, query) == [("wiki_web", "/earlier")]
@@ -280,7 +283,7 @@ def test_named_routes_have_their_own_options_and_appear_in_their_teams_log(make_
     visit(swarm, "m1", "/open")
 
     def seen(stack):
-        team = Client(swarm, token(swarm, stack, "read", Stacks=[stack]))
+        team = Client(swarm, token(swarm, stack, "deploy", Stacks=[stack]))
         team.wait_status("m1", 200)
         rows = map(json.loads, team.ask("m1", path="/proxy/logs").body.splitlines())
         return [(r["Service"], r["Route"], r["Path"], r["Status"]) for r in rows if r.get("Path", "/") != "/"]
@@ -295,7 +298,7 @@ def test_named_routes_have_their_own_options_and_appear_in_their_teams_log(make_
 def test_a_reader_gets_all_requests_of_a_service_that_is_removed_meanwhile(swarm, follow):
     routed(swarm, "web", NAME)
     visit(swarm, "m1", "/earlier")
-    reader, received = Client(swarm, token(swarm, f"reader{follow}", "read")), b""
+    reader, received = Client(swarm, token(swarm, f"reader{follow}")), b""
     reader.wait_status("m1", 200)
     swarm.tool("pause", "w1")  # The entries of m1 wait for this node's.
     try:
@@ -337,7 +340,7 @@ def test_the_ui_follows_the_requests_of_a_route(swarm, tmp_path):
     markup = "/<img/src=x><b>bold</b>"
     with in_hub(swarm), Browser(tmp_path, {"ui.localhost": node_address("w1")}) as page:
         page.driver.get("https://ui.localhost/")
-        page.type("[name=value]", token(swarm, "alice", "read") + ENTER)
+        page.type("[name=value]", token(swarm, "alice") + ENTER)
         page.click("Routes")
         page.click("Requests")
         page.sees("Requests to web", "no task was ready")

@@ -384,6 +384,15 @@ def learns_person(a, b):
         "/people", f"/tokens?{only}", f"/audit?{only}", f"/events?since=1&until={time.time():.6f}", "/problems"))
 
 
+def reads_variable(a):
+    spec = a.spec(container={"Env": ["PASSWORD=made-up"]})
+    assert a.may("POST", "/services/create", spec)
+    reader = Client(a.swarm, token(a.swarm, f"viewer{next(NUMBERS)}", "read", Stacks=[a.scope]))
+    shown = reader.ask("m1", "GET", f"/services/{spec['Name']}").body
+    assert "PASSWORD=" in shown and a.may("DELETE", f"/services/{spec['Name']}")
+    return "made-up" in shown
+
+
 @functools.cache
 def removed_task(b):
     """Returns the ID of a task that has printed a line and was removed, and the name of its service."""
@@ -546,6 +555,7 @@ REFUSED = {
     "predict the loss of a node":
         lambda a: a.may("GET", "/impact") or a.may("GET", f"/nodes/{a.task('web')['NodeID']}/impact"),
     "read the audit log": lambda a: a.may("GET", "/audit"),
+    "read a variable with a read token": reads_variable,
 }
 
 

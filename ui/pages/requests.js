@@ -24,7 +24,7 @@ const status = ({ Status, Error }) => [
 /** @type {Record<string, (exchange: Exchange) => import("../lib/dom.js").Content>} */
 const COLUMNS = {
   Time: r => h("time", { datetime: r.Time, title: r.Time }, clock(r.Time)), Client: r => r.Client,
-  Request: r => h("code", null, `${r.Method} ${r.Host}${r.Path}`), Status: status,
+  Request: r => h("code", null, `${r.Method} ${r.Host}${r.Path === "(withheld)" ? "" : r.Path}`), Status: status,
   Size: r => bytes(r.Bytes), Duration: r => `${r.DurationMs} ms`,
   Service: r => state.service.has(r.ServiceID) ? serviceLink(r.ServiceID) : r.Service,
   Task: r => r.TaskID && h("a", { href: `#/tasks/${r.TaskID}` }, nameOf(r.TaskID)), Node: r => nodeLink(r.NodeID),
