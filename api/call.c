@@ -195,6 +195,8 @@ static void call_reject(struct call *c, int rc, const struct err *e)
 		call_refuse(c, 429, "too many requests: try again in a few seconds", err_text(e));
 	else if (rc == -EKEYREJECTED)
 		call_refuse_credentials(c, err_text(e));
+	else if (rc == -ENOKEY)
+		call_refuse(c, 403, err_text(e), err_text(e));
 	else if (rc == -EXDEV)
 		call_refuse(c, 403, "requests from other sites are not allowed", err_text(e));
 	else if (rc == -EMFILE)

@@ -13,8 +13,9 @@ struct api_authenticator {
 	/*
 	 * Identifies the client of a TLS request, and calls api_req_identify() on success. Returns
 	 * 0, -EKEYREJECTED for a 401, -EXDEV for the 403 to a cross-site request, -EUSERS for a
-	 * 429, or another error for a 503. The client never sees the message in `e`. If it returns
-	 * 1, it calls api_req_authenticated() later, and may use api_req_own() until then.
+	 * 429, -ENOKEY for the 403 to an unconfirmed token, or another error for a 503. Only with
+	 * -ENOKEY does the client see the message in `e`. If it returns 1, it calls
+	 * api_req_authenticated() later, and may use api_req_own() until then.
 	 */
 	int (*authenticate)(void *arg, struct api_req *r, struct err *e);
 	/*

@@ -9,7 +9,7 @@
 #include "api/call.h"
 #include "base/mem.h"
 
-#define ROUTES_MAX 224
+#define ROUTES_MAX 256
 
 /* A pattern has at most one {variable}, so it is matched as a prefix and a suffix. */
 struct pattern {

@@ -64,6 +64,8 @@ static const char *object_describe(const struct store *s, const struct object *o
 			text_add(bytes, "ingress");
 		if (cluster->encrypted || cluster->plain_accepted)
 			text_add(bytes, cluster->encrypted ? "encrypted" : "plain");
+		STRS_EACH (identity, &cluster->removed_people)
+			text_add(bytes, identity);
 		return "settings and join tokens";
 	case KIND_NODE:
 		(void)tlv_write(&node_spec_table, &node->spec, bytes);

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "model/swarm/access.h"
+#include "manager/access/restored.h"
 #include "manager/ca/rotate.h"
 #include "manager/inventory.h"
 #include "manager/manager_backup.h"
@@ -310,9 +311,10 @@ static void dns_owner_renew(const struct store *s, const struct revive_self *sel
 		changes_delete(out, zone);
 }
 
-static int cluster_renew(const struct cluster *old, const struct revive_self *self,
-			 struct changes *out, struct err *e)
+static int cluster_renew(const struct store *s, const struct revive_self *self, struct changes *out,
+			 struct err *e)
 {
+	const struct cluster *old = store_cluster(s);
 	struct cluster *c = object_clone(&old->o);
 
 	generation_ancestor_add(&c->generation, &self->base);
@@ -323,6 +325,8 @@ static int cluster_renew(const struct cluster *old, const struct revive_self *se
 	str_set(&c->generation.node, self->node);
 	/* Encryption may have been turned on since, and this choice would end it on all nodes. */
 	c->plain_accepted = false;
+	if (self->restored)
+		restored_access_suspend(s, c, out);
 	if (!self->cluster) {
 		changes_update(out, &old->o, &c->o, self->now_ns);
 		return 0;
@@ -354,7 +358,7 @@ int revive_renew(struct store *s, const struct revive_self *self, struct err *e)
 			       "this node was removed from the swarm: recover it on another "
 			       "manager, or restore a backup");
 	changes_init(&changes);
-	if (cluster_renew(cluster, self, &changes, e) < 0) {
+	if (cluster_renew(s, self, &changes, e) < 0) {
 		changes_done(&changes);
 		return e->code;
 	}

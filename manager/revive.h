@@ -42,6 +42,7 @@ struct revive_self {
 	 */
 	const char *cluster;
 	bool rebuild; /* the separate swarm replaces the original, and takes its DNS records over */
+	bool restored; /* the state is from a backup, so its tokens need confirmation */
 	enum node_availability availability; /* "active" keeps an existing node's setting */
 	int64_t now_ns;
 	struct ancestor base;      /* the state that the recovery starts from */

@@ -83,6 +83,7 @@ static void found_run(struct world_work *work)
 				   .generation = f->generation,
 				   .cluster = f->what.separate ? f->cluster : NULL,
 				   .rebuild = f->what.rebuild,
+				   .restored = f->what.restored,
 				   .availability = f->what.availability,
 				   .now_ns = f->now_ns,
 				   .base = f->what.base,

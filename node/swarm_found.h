@@ -54,6 +54,7 @@ struct swarm_founding {
 	struct swarm_state state; /* transferred; holds the node's ID, addresses and `old_log` */
 	bool separate;            /* use a new cluster ID, independent of the original swarm */
 	bool rebuild;             /* the separate swarm replaces the original */
+	bool restored;            /* the state is from a backup */
 	struct ancestor base;     /* borrowed until `done`, as is `preflight` */
 	const struct swarm_preflight *preflight;
 	enum node_availability availability;

@@ -50,10 +50,6 @@ static void restore_founded(void *arg, bool started, const struct err *e)
 	if (r->err.code == 0 && r->report.auto_lock)
 		log_warn("the restored swarm has the unlock key from the time of the backup; run "
 			 "`shoal swarm unlock-key` and store it before this daemon restarts");
-	if (r->err.code == 0 && r->report.tokens.n)
-		log_warn("the backup's %zu API tokens are valid again, even if they were revoked "
-			 "since; check them with `shoal token ls`",
-			 r->report.tokens.n);
 	restoring_end(r);
 	if (!started)
 		swarm_abort(s, e);
@@ -126,6 +122,7 @@ void swarm_restore_begin(void *arg, struct swarm_restore *request, swarm_recover
 					 .term = 1,
 					 .separate = !request->take_over,
 					 .rebuild = request->rebuild,
+					 .restored = true,
 					 .preflight = &r->preflight},
 				.dry_run = request->dry_run,
 				.preflight = {.swarm = arg, .report = &r->report},

@@ -12,6 +12,7 @@
 #include "api/access/auth_impl.h"
 #include "base/clock.h"
 #include "base/http/http_peer.h"
+#include "manager/manager_people.h"
 #include "model/value/identity.h"
 
 #define BEARER "Bearer"
@@ -180,14 +181,25 @@ static const struct access_token *token_live(struct api_auth *a, const char *id,
 	return NULL;
 }
 
+/* The client sees this message, so call it only for a token that the client has proved to hold. */
+static int token_confirmation_check(struct api_auth *a, const struct access_token *t, struct err *e)
+{
+	struct err why = ERR_INIT;
+
+	if (!t || restored_check(manager_store(a->manager), &t->o, &why) == 0)
+		return 0;
+	return err_set(e, -ENOKEY, "%s", err_text(&why));
+}
+
 int credentials_prove(struct api_auth *a, struct credentials *c, const struct access_token **ret,
 		      struct err *e)
 {
-	const struct access_token *t = NULL;
+	const struct access_token *t = NULL, *holder;
 
 	if (c->pass.holder[0] &&
 	    (holder_verify(a, c, e) < 0 || !(t = token_live(a, c->pass.holder, e))))
 		return -EKEYREJECTED;
+	holder = t;
 	if (c->pass.bearer[0]) {
 		t = token_live(a, c->pass.bearer, e);
 		if (!t)
@@ -195,6 +207,8 @@ int credentials_prove(struct api_auth *a, struct credentials *c, const struct ac
 		if (t->hash.n != SHA256_LEN || !secret_equal(t->hash.p, c->hash, SHA256_LEN))
 			return err_set(e, -EKEYREJECTED, "wrong secret for token %s", t->spec.name);
 	}
+	if (token_confirmation_check(a, t, e) < 0 || token_confirmation_check(a, holder, e) < 0)
+		return -ENOKEY;
 	c->pass.revision = t ? t->revision : 0;
 	if (t && t->rule)
 		(void)snprintf(c->pass.rule, sizeof c->pass.rule, "%s", t->rule);

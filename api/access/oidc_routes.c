@@ -31,6 +31,7 @@ static bool rule_write(void *state, const struct store *s, const struct object *
 	const struct oidc_rule view = rule_view(s, (const struct oidc_rule *)o);
 
 	(void)json_write(&oidc_rule_table, &view, ret);
+	unconfirmed_member_add(ret, s, o);
 	return true;
 }
 
@@ -42,12 +43,12 @@ static void rule_list_ready(struct api_req *r, struct manager *m)
 static void rule_inspect_ready(struct api_req *r, struct manager *m)
 {
 	const struct oidc_rule *rule = api_find(r, m, KIND_OIDC_RULE);
-	struct oidc_rule view;
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 
 	if (!rule)
 		return;
-	view = rule_view(manager_store(m), rule);
-	api_reply_table(r, 200, &oidc_rule_table, &view);
+	(void)rule_write(NULL, manager_store(m), &rule->o, &json);
+	api_reply_json(r, 200, &json);
 }
 
 static void rule_remove_handler(struct api_req *r)

@@ -1,5 +1,5 @@
 /*
- * Handlers for /people: the list of those who have or have created a token, and their removal.
+ * Handlers for /people: the list of those whom the swarm knows, their removal and readmission.
  */
 #include <string.h>
 
@@ -16,6 +16,7 @@ struct person_view {
 	int64_t last_used;
 	LIST_OF(struct access_token) sessions;
 	struct strs stacks, services, created;
+	bool removed;
 };
 #define T struct person_view
 static const struct field person_view_fields[] = {
@@ -29,6 +30,7 @@ static const struct field person_view_fields[] = {
 	FIELD_STRS(T, 0, stacks, "FollowedStacks", FIELD_OMIT),
 	FIELD_STRS(T, 0, services, "FollowedServices", FIELD_OMIT),
 	FIELD_STRS(T, 0, created, "CreatedTokens", FIELD_OMIT),
+	FIELD_BOOL(T, 0, removed, "Removed", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(person_view, person_view_fields);
@@ -52,8 +54,10 @@ static void person_view_add(struct person_view *view, const struct access_token 
 
 static void person_write(struct known_person *p, struct token_time now, struct buf *json)
 {
-	struct person_view view = {
-		.stacks = p->stacks, .services = p->services, .created = p->created};
+	struct person_view view = {.stacks = p->stacks,
+				   .services = p->services,
+				   .created = p->created,
+				   .removed = p->removed};
 	struct person *shown = person_new(p->identity);
 
 	p->stacks = p->services = p->created = (struct strs){0};
@@ -93,4 +97,12 @@ void person_remove_handler(struct api_req *r)
 						.id = (char *)(uintptr_t)r->vars[0]};
 
 	api_control(r, &request, 200, person_removed_write);
+}
+
+void person_readmit_handler(struct api_req *r)
+{
+	const struct control_request request = {.op = CONTROL_PERSON_READMIT,
+						.id = (char *)(uintptr_t)r->vars[0]};
+
+	api_control(r, &request, 204, NULL);
 }

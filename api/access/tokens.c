@@ -1,5 +1,5 @@
 /*
- * Handlers for /tokens: create, update, list, inspect and remove.
+ * Handlers for /tokens: create, update, list, inspect, remove and confirm.
  *
  * A token's secret is generated here and appears only in the response that creates it.
  */
@@ -217,7 +217,15 @@ static void token_listing_free(void *state)
 	free(l);
 }
 
-/* Appends the token's JSON, with the computed members Expired, Person and Creator. */
+void unconfirmed_member_add(struct buf *json, const struct store *s, const struct object *o)
+{
+	if (buf_status(json) < 0 || !restored_is_unconfirmed(s, o))
+		return;
+	buf_cut(json, json->len - 1);
+	(void)buf_adds(json, ",\"Unconfirmed\":true}");
+}
+
+/* Appends the token's JSON, with computed members such as Expired and Person. */
 static bool token_write(void *arg, const struct store *s, const struct object *o, struct buf *ret)
 {
 	const struct access_token *t = (const struct access_token *)o;
@@ -233,6 +241,7 @@ static bool token_write(void *arg, const struct store *s, const struct object *o
 		buf_cut(ret, ret->len - 1);
 	(void)buf_addf(ret, ",\"Expired\":%s}",
 		       access_token_expired(t, l->now.ns, l->now.clock) ? "true" : "false");
+	unconfirmed_member_add(ret, s, o);
 	person_member_add(ret, "Person", t->identity);
 	person_member_add(ret, "Creator", creator);
 	return true;
@@ -276,6 +285,11 @@ static void token_remove(struct api_req *r)
 						.id = (char *)(uintptr_t)token_ref(r, id)};
 
 	api_control(r, &request, 204, NULL);
+}
+
+static void tokens_confirm(struct api_req *r)
+{
+	api_control(r, &(struct control_request){.op = CONTROL_TOKENS_CONFIRM}, 204, NULL);
 }
 
 static const char *own_node(void *arg)
@@ -324,6 +338,7 @@ void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 		{"GET", "/access/self", self_inspect, API_BODY_NONE, NULL},
 		{"GET", "/tokens", api_swarm_read, API_BODY_NONE, token_list_ready},
 		{"POST", "/tokens/create", api_swarm_read, API_BODY_JSON, token_create_ready},
+		{"POST", "/tokens/confirm", tokens_confirm, API_BODY_NONE, NULL},
 		{"GET", "/tokens/{id}", api_swarm_read, API_BODY_NONE, token_inspect_ready},
 		{"POST", "/tokens/{id}/update", token_update, API_BODY_JSON, NULL},
 		{"DELETE", "/tokens/{id}", token_remove, API_BODY_NONE, NULL},
@@ -331,6 +346,7 @@ void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 		 NULL},
 		{"GET", "/people", api_swarm_read, API_BODY_NONE, people_list_ready},
 		{"DELETE", "/people/{id}", person_remove_handler, API_BODY_NONE, NULL},
+		{"POST", "/people/{id}/readmit", person_readmit_handler, API_BODY_NONE, NULL},
 		{"GET", "/access/ca", access_ca_handler, API_BODY_NONE, NULL},
 		{"POST", "/access/ca/rotate", access_ca_rotate_handler, API_BODY_JSON, NULL},
 	};

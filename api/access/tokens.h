@@ -15,9 +15,13 @@ struct token_time tokens_now(struct manager *m);
 /* Returns the token that the request's path names. Otherwise responds, and returns NULL. */
 const struct access_token *tokens_resolve(struct api_req *r, struct manager *m);
 
+/* Adds the member Unconfirmed to the JSON of the token or rule with which `json` ends, if so. */
+void unconfirmed_member_add(struct buf *json, const struct store *s, const struct object *o);
+
 /* The handlers in people.c. */
 void people_list_ready(struct api_req *r, struct manager *m);
 void person_remove_handler(struct api_req *r);
+void person_readmit_handler(struct api_req *r);
 
 /* The handlers in certificates.c. */
 void token_certificate_handler(struct api_req *r);

@@ -95,9 +95,11 @@ static const struct command commands[] = {
 	{"oidc set", NULL, "[OPTIONS] RULE", "Create or replace a rule that trusts an issuer's jobs or people",
 	 cli_oidc_set, F(oidc_set_flags), 1, 1, false},
 
-	{"person ls", "person list", "[OPTIONS]", "List the people who have or have created a token",
+	{"person ls", "person list", "[OPTIONS]", "List the people with tokens, and the removed ones",
 	 cli_person_ls, F(person_ls_flags), 0, 0, false},
-	{"person rm", "person remove", "PERSON [PERSON...]", "Revoke all tokens of one or more people",
+	{"person readmit", NULL, "PERSON [PERSON...]", "Let removed people sign in again",
+	 cli_person_readmit, NO_FLAGS, 1, -1, false},
+	{"person rm", "person remove", "PERSON [PERSON...]", "Revoke people's tokens, and refuse their sign-ins",
 	 cli_person_rm, NO_FLAGS, 1, -1, false},
 
 	{"quota inspect", NULL, "[OPTIONS] STACK [STACK...]", "Display quotas and their usage in detail",
@@ -114,6 +116,8 @@ static const struct command commands[] = {
 	 cli_token_ca, F(token_ca_flags), 0, 0, false},
 	{"token cert", NULL, "TOKEN DIRECTORY", "Write a client certificate for a token to a directory",
 	 cli_token_cert, NO_FLAGS, 2, 2, false},
+	{"token confirm", NULL, "", "Accept the tokens and OIDC rules that a restore has brought back",
+	 cli_token_confirm, NO_FLAGS, 0, 0, false},
 	{"token create", NULL, "[OPTIONS] NAME", "Create an API token and print it",
 	 cli_token_create, F(token_create_flags), 1, 1, false},
 	{"token inspect", NULL, "[OPTIONS] TOKEN [TOKEN...]",

@@ -1,11 +1,12 @@
 /*
- * `person ls` and `person rm`.
+ * `person ls`, `person rm` and `person readmit`.
  */
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "cli/call.h"
+#include "cli/each.h"
 #include "cli/format/listing.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
@@ -15,6 +16,7 @@
 static const struct column person_columns[] = {
 	{"ID", "ID", true},
 	{"Name", "PERSON", true},
+	{"Status", "STATUS", true},
 	{"Rules", "RULES", true},
 	{"Sessions", "SESSIONS", true},
 	{"LastUsed", "LAST USED", true},
@@ -50,6 +52,7 @@ static void person_row_fill(json_t *row, const json_t *person, bool whole)
 		    view_text(person, "ID"));
 	for (size_t i = 0; i < ARRAY_LEN(same); i++)
 		cell_take(row, same[i], text_plain(view_text(person, same[i]), ""));
+	cell_text(row, "Status", json_is_true(view_at(person, "Removed")) ? "removed" : "admitted");
 	cell_names(row, "Rules", view_at(person, "Rules"), NULL);
 	cell_format(row, "Sessions", "%zu", json_array_size(view_at(person, "Sessions")));
 	cell_names(row, "Follows", view_at(person, "FollowedStacks"),
@@ -117,4 +120,9 @@ int cli_person_rm(struct cli *c, const struct flags *f)
 			(void)fprintf(c->out, "%s\n", f->args[i]);
 	}
 	return status;
+}
+
+int cli_person_readmit(struct cli *c, const struct flags *f)
+{
+	return each_argument(c, f, "POST", "/people/%/readmit", NULL);
 }

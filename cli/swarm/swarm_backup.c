@@ -401,77 +401,16 @@ static void root_warn(struct cli *c, const struct flags *f, const struct recover
 			      "running nodes will reject it.\n");
 }
 
-static void tokens_warn(struct cli *c, const struct recovery_report *r)
+static void tokens_advise(struct cli *c, const struct recovery_report *r)
 {
 	if (r->tokens.n)
-		(void)fprintf(c->out,
-			      "\n"
-			      "WARNING: a restore makes the backup's API tokens valid again, even "
-			      "if they were revoked or narrowed since.\n"
-			      "Check them with `token ls`, and revoke them with `token rm`.\n");
-	STRS_EACH (name, &r->tokens)
-		if (strchr(name, ':'))
-			(void)fprintf(c->out,
-				      "The OIDC rule %.*s applies again; `oidc rm` removes it.\n",
-				      (int)strcspn(name, ":"), name);
-}
-
-/* Prints the person's sessions and what follows with their rights. */
-static void person_access_print(struct cli *c, const json_t *person)
-{
-	static const char *const lists[][2] = {{"FollowedStacks", "stack"},
-					       {"FollowedServices", "service"}};
-	auto_free char *name = text_plain(view_text(person, "Name"), "");
-	size_t sessions = json_array_size(view_at(person, "Sessions"));
-	const json_t *item;
-	size_t at;
-
-	(void)fprintf(c->out, "  %s: %zu session%s", name, sessions, sessions == 1 ? "" : "s");
-	for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-		json_array_foreach (view_at(person, lists[i][0]), at, item)
-			(void)fprintf(c->out, ", %s %s", lists[i][1],
-				      str_or_empty(json_string_value(item)));
-	(void)fputc('\n', c->out);
-}
-
-static bool person_has_access(const json_t *person)
-{
-	return json_array_size(view_at(person, "Sessions")) ||
-	       json_array_size(view_at(person, "FollowedStacks"));
-}
-
-/* Only the restored swarm can list its people, so a dry run gives the advice without names. */
-static void people_warn(struct cli *c, const struct flags *f, const struct recovery_report *r)
-{
-	bool has_rule = false, named = false, listed;
-	json_auto_t *people = NULL;
-	auto_buf path = CALL_PATH;
-	struct err e = ERR_INIT;
-	const json_t *person;
-	size_t at;
-
-	STRS_EACH (name, &r->tokens)
-		has_rule |= strchr(name, ':') != NULL;
-	if (!has_rule)
-		return;
-	path_add(&path, "/people");
-	listed = !flag_true(f, "dry-run") && call_json(c, buf_text(&path), 0, &people, &e) == 0;
-	json_array_foreach (people, at, person) {
-		if (!person_has_access(person))
-			continue;
-		if (!named)
-			(void)fputs("\nWARNING: these people's sessions and followed stacks have "
-				    "their rights again, even if they were removed since:\n",
-				    c->out);
-		named = true;
-		person_access_print(c, person);
-	}
-	if (!listed)
-		(void)fputs("People who were removed since the backup can have access again.\n",
-			    c->out);
-	if (named || !listed)
-		(void)fputs("Check them with `person ls`, and remove them with `person rm`.\n",
-			    c->out);
+		(void)fputs(
+			"\n"
+			"The backup's API tokens and OIDC rules are refused until you run `shoal "
+			"token confirm`.\n"
+			"Before that, remove the tokens, rules and people that were revoked after "
+			"the backup.\n",
+			c->out);
 }
 
 void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r,
@@ -493,11 +432,8 @@ void report_restore(struct cli *c, const struct flags *f, const struct recovery_
 			"  * Nodes that were removed since are listed again. Remove them with "
 			"`node rm --force`.\n"
 			"  * Join tokens that were rotated since are valid again. Rotate them with "
-			"`swarm join-token --rotate`.\n"
-			"  * API tokens that were revoked since are valid again. Check them with "
-			"`token ls`.\n");
-	tokens_warn(c, r);
-	people_warn(c, f, r);
+			"`swarm join-token --rotate`.\n");
+	tokens_advise(c, r);
 	root_warn(c, f, r);
 	if (flag_true(f, "dry-run")) {
 		(void)fprintf(c->out, "\n%s is intact%s. Nothing was changed.\n", subject,

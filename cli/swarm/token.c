@@ -1,5 +1,5 @@
 /*
- * `token create`, `token update`, `token ls` and `token rm`.
+ * `token create`, `token update`, `token ls`, `token rm` and `token confirm`.
  *
  * The daemon reveals a token only once. If `token create` cannot hand over all that was asked for,
  * it therefore revokes the token again.
@@ -306,4 +306,37 @@ int cli_token_ls(struct cli *c, const struct flags *f)
 int cli_token_rm(struct cli *c, const struct flags *f)
 {
 	return each_argument(c, f, "DELETE", "/tokens/%", NULL);
+}
+
+/* Appends a line for each unconfirmed object in the list at `route`. */
+static int unconfirmed_list(struct cli *c, const char *route, const char *kind, struct buf *ret,
+			    struct err *e)
+{
+	json_auto_t *list = NULL;
+	auto_buf path = CALL_PATH;
+	const json_t *item;
+	size_t i;
+
+	path_add(&path, route);
+	if (call_json(c, buf_text(&path), 0, &list, e) < 0)
+		return e->code;
+	json_array_foreach (list, i, item)
+		if (json_is_true(view_at(item, "Unconfirmed")))
+			(void)buf_addf(ret, "Confirmed %s %s\n", kind,
+				       view_text(view_at(item, "Spec"), "Name"));
+	return 0;
+}
+
+int cli_token_confirm(struct cli *c, const struct flags *f)
+{
+	auto_buf names = BUF_INIT(LIMIT_HTTP_ANSWER), path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/tokens/confirm");
+	if (unconfirmed_list(c, "/tokens", "token", &names, &e) < 0 ||
+	    unconfirmed_list(c, "/oidc/rules", "OIDC rule", &names, &e) < 0 ||
+	    call_warned(c, "POST", buf_text(&path), NULL, &e) < 0)
+		return cli_fail(c, &e);
+	(void)fputs(names.len ? buf_text(&names) : "Nothing needed confirmation.\n", c->out);
+	return 0;
 }

@@ -2199,7 +2199,7 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/OIDCToken"}
         "400": {$ref: "#/components/responses/Invalid"}
-        "403": {description: "No rule admits the person, or the connection has no TLS."}
+        "403": {description: "No confirmed rule admits the person, the person was removed, or the connection has no TLS."}
         "429": {description: "There are too many requests, or too many valid tokens."}
         "502": {description: "The provider cannot be reached, or its response is not valid."}
         default: {$ref: "#/components/responses/Error"}
@@ -2216,7 +2216,7 @@ paths:
   /people:
     get:
       operationId: PersonList
-      summary: List the people who have or have created a token
+      summary: List the people who have or have created a token, and the removed ones
       responses:
         "200":
           description: The people.
@@ -2235,12 +2235,13 @@ paths:
                         FollowedStacks: {type: array, items: {type: string}}
                         FollowedServices: {type: array, items: {type: string}}
                         CreatedTokens: {type: array, items: {type: string}}
+                        Removed: {type: boolean, description: The person may not sign in.}
         default: {$ref: "#/components/responses/Error"}
 
   /people/{id}:
     delete:
       operationId: PersonDelete
-      summary: Revoke all tokens of a person, and close their connections
+      summary: Revoke all tokens of a person, close their connections, and refuse their sign-ins
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}, description: "An address, a name, or 12 or more digits of the ID."}
       responses:
@@ -2253,6 +2254,18 @@ paths:
                 properties:
                   ID: {type: string}
                   Warnings: {type: array, items: {type: string}, description: "What stops following, and what stays valid."}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /people/{id}/readmit:
+    post:
+      operationId: PersonReadmit
+      summary: Let a removed person sign in again
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}, description: "An address, a name, or 12 or more digits of the ID."}
+      responses:
+        "204": {description: The person may sign in.}
         "400": {$ref: "#/components/responses/Invalid"}
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
@@ -2300,6 +2313,15 @@ paths:
                   Warnings: {type: array, items: {type: string}, description: One for each grant that can give root.}
         "400": {$ref: "#/components/responses/Invalid"}
         "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tokens/confirm:
+    post:
+      operationId: TokenConfirm
+      summary: Accept the tokens and OIDC rules that a restore or rebuild has brought back
+      description: Until then, requests with them get 403. Remove those that were revoked after the backup first.
+      responses:
+        "204": {description: Nothing waits for confirmation any more.}
         default: {$ref: "#/components/responses/Error"}
 
   /tokens/{id}:
@@ -4168,6 +4190,7 @@ components:
         ExpiresAt: {type: string, format: date-time, description: Absent if it never expires.}
         LastUsedAt: {type: string, format: date-time, description: Accurate to a minute. Absent if no use was recorded.}
         Expired: {type: boolean}
+        Unconfirmed: {type: boolean, description: It is refused until `POST /tokens/confirm`.}
         RuleID: {type: string, description: The OIDC rule that issued it.}
         Identity: {type: string, description: The job or person that got it from that rule.}
         Client: {type: string, enum: [cli, browser]}
@@ -4229,6 +4252,7 @@ components:
         CreatedAt: {type: string, format: date-time}
         UpdatedAt: {type: string, format: date-time}
         Spec: {$ref: "#/components/schemas/OIDCRuleSpec"}
+        Unconfirmed: {type: boolean, description: It is refused until `POST /tokens/confirm`.}
 
     AuditRecord:
       type: object

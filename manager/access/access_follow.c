@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/access/restored.h"
 #include "manager/rules/follow_secrets.h"
 #include "model/swarm/author.h"
 #include "model/swarm/grant.h"
@@ -43,6 +44,8 @@ int access_follow_token_check(const struct store *s, const struct stack_follow *
 	if (!t || access_token_expired(t, now_ns, clock))
 		return err_set(e, -EKEYREVOKED, "token %.64s %s", str_or_empty(f->caller.name),
 			       t ? "has expired" : "was revoked or has expired");
+	if (restored_check(s, &t->o, e) < 0)
+		return -EACCES;
 	if (!access_sees_named(t, KIND_STACK, NULL, f->o.id))
 		return err_set(e, -EACCES, "stack %s is not one of the stacks of %s", f->o.id,
 			       TOKEN_HOLDER(t));

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "manager/rules/service_follow.h"
 #include "model/swarm/audit.h"
+#include "model/swarm/cluster.h"
 #include "model/swarm/image_follow.h"
 #include "model/swarm/service.h"
 #include "model/swarm/stack_follow.h"
@@ -104,6 +105,36 @@ void people_list(const struct store *s, struct people *ret)
 	}
 	if (ret->by_id.n)
 		followers_add(ret, s);
+	if (store_cluster(s))
+		STRS_EACH (identity, &store_cluster(s)->removed_people)
+			person_put(ret, identity, 0)->removed = true;
+}
+
+void people_add_former(const struct store *s, struct people *all)
+{
+	const struct audit_record *r;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_AUDIT); (r = store_walk_next(&w));)
+		if (r->caller.kind == CALLER_OIDC && identity_is_person(r->caller.identity))
+			(void)person_put(all, r->caller.identity, r->o.created);
+}
+
+int person_admission_check(const struct store *s, const char *identity, struct err *e)
+{
+	const struct cluster *cluster = store_cluster(s);
+	auto_person *p = person_new(identity);
+
+	if (!p || !cluster)
+		return 0;
+	STRS_EACH (removed, &cluster->removed_people)
+		if (person_is_same(removed, identity))
+			return err_set(
+				e, -EACCES,
+				"cannot sign in %s: an admin has removed this person; ask one "
+				"to run `shoal person readmit %.*s`",
+				p->name, PERSON_ID_SHORT, p->id);
+	return 0;
 }
 
 void people_done(struct people *all)
@@ -148,10 +179,10 @@ int people_find(const struct people *all, const char *ref, const struct known_pe
 	}
 	if (!found)
 		return err_set(e, -ENOENT,
-			       "person %.100s not found, so there is nothing to revoke: give the "
-			       "whole address, or an ID from "
-			       "`shoal person ls`, which omits people without tokens; the provider "
-			       "decides who can sign in, so disable the account there",
+			       "person %.100s not found: give the whole address, or an ID from "
+			       "`shoal person ls` or `shoal audit`; for somebody who has not "
+			       "signed in lately, "
+			       "disable the account at the provider",
 			       ref);
 	*ret = found;
 	return 0;

@@ -1,8 +1,9 @@
 /*
  * The people of a swarm (model/value/identity.h).
  *
- * The store has no object for a person. A swarm knows those who have a token, and those who have
- * created one. These functions are pure, and their results borrow from the store.
+ * The store has no object for a person. A swarm knows those who have a token, those who have
+ * created one, and those whom an admin has removed. These functions are pure, and their results
+ * borrow from the store.
  */
 #pragma once
 
@@ -19,6 +20,7 @@ struct known_person {
 	struct strs created;                         /* the names of the tokens that they created */
 	struct strs stacks;   /* those that follow a branch with one of the tokens */
 	struct strs services; /* those that follow a tag with one */
+	bool removed;         /* they may not sign in */
 };
 
 struct people {
@@ -33,6 +35,8 @@ static inline int64_t token_identified(const struct access_token *t)
 
 /* Fills the zeroed `ret`. */
 void people_list(const struct store *s, struct people *ret);
+/* Adds those whom only the audit log still knows, because their tokens are gone. */
+void people_add_former(const struct store *s, struct people *all);
 void people_done(struct people *all);
 /*
  * Finds the one person whom `ref` names (person_is_named()). Returns 0, -ENOENT, or -EINVAL if it
@@ -40,6 +44,9 @@ void people_done(struct people *all);
  */
 int people_find(const struct people *all, const char *ref, const struct known_person **ret,
 		struct err *e);
+
+/* Returns 0, or -EACCES if the identity is that of a removed person. It may be a job's. */
+int person_admission_check(const struct store *s, const char *identity, struct err *e);
 
 /*
  * Maps the IDs of tokens to the identities of the people who created them. For a token that does

@@ -95,7 +95,9 @@ enum control_op {
 	CONTROL_RETENTION_FOUND = 120, /* `force`: service `id` has snapshots from before it */
 	CONTROL_RETENTION_HOUR = 121,  /* the leader has counted an hour of all delays */
 	CONTROL_SLOT_VERIFY = 130,     /* as SLOT_RESTORE; `force`: the user chose `snapshot` */
-	CONTROL_PERSON_REMOVE = 140,   /* revokes the tokens of the person whom `id` names */
+	CONTROL_PERSON_REMOVE = 140,  /* signs out the person whom `id` names, and keeps them out */
+	CONTROL_PERSON_READMIT = 141, /* lets that person sign in again */
+	CONTROL_TOKENS_CONFIRM = 142, /* accepts the tokens and OIDC rules of a restored state */
 	CONTROL_ENCRYPTION_TEST = 160, /* these four are in control_encryption.h */
 	CONTROL_ENCRYPTION_ABORT = 161,
 	CONTROL_ENCRYPTION_ON = 162,

@@ -12,6 +12,7 @@
 
 #include "base/str.h"
 #include "manager/access/policy.h"
+#include "manager/access/restored.h"
 #include "manager/control/control_stack.h"
 #include "manager/store/store_time.h"
 #include "model/swarm/author.h"
@@ -27,6 +28,8 @@ static int token_find(const struct store *s, const struct caller *caller, int64_
 
 	if (!t || access_token_expired(t, now_ns, clock))
 		return err_set(e, -EKEYREVOKED, "the credentials are invalid, expired or revoked");
+	if (restored_check(s, &t->o, e) < 0)
+		return -EACCES;
 	if (t->spec.role != ACCESS_DEPLOY && t->spec.role != ACCESS_ADMIN)
 		return err_set(e, -EACCES, "%s has the role read, and may change nothing",
 			       TOKEN_HOLDER(t));

@@ -14,6 +14,6 @@ int control_build_authorised(struct control *c, const struct control_request *r,
 /* Adds the warnings about what a token with this specification could do. */
 void control_token_warn(struct control *c, const struct access_token_spec *spec);
 
-control_builder control_person_remove;
+control_builder control_person_remove, control_person_readmit, control_tokens_confirm;
 /* The builders in control_oidc.c. */
 control_builder control_oidc_set, control_oidc_remove, control_oidc_exchange, control_oidc_collect;

@@ -58,6 +58,8 @@ static const struct audited {
 	[CONTROL_TOKEN_UPDATE] = {KIND_TOKEN, 200, "TokenUpdate", NULL},
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
 	[CONTROL_PERSON_REMOVE] = {KIND_TOKEN, 200, "PersonDelete", NULL},
+	[CONTROL_PERSON_READMIT] = {KIND_TOKEN, 204, "PersonReadmit", NULL},
+	[CONTROL_TOKENS_CONFIRM] = {KIND_TOKEN, 204, "TokenConfirm", NULL},
 	[CONTROL_OIDC_SET] = {KIND_OIDC_RULE, 200, "OIDCRuleSet", NULL},
 	[CONTROL_OIDC_REMOVE] = {KIND_OIDC_RULE, 204, "OIDCRuleDelete", NULL},
 	[CONTROL_OIDC_EXCHANGE] = {KIND_TOKEN, 201, "OIDCExchange", NULL},
@@ -394,25 +396,21 @@ static void oidc_rule_record(struct recorder *x, const struct oidc_rule_spec *re
 	strs_done(&changes);
 }
 
-/* The request's changes delete the person's tokens. */
+/* Records a removal with the tokens that it deletes, or a readmission. */
 static void person_record(struct recorder *x)
 {
-	const struct changes *out = x->c->out;
-	const struct access_token *newest = NULL;
+	CLEANUP(people_done) struct people all = {0};
 	auto_buf detail = BUF_INIT(LIMIT_AUDIT_LINE);
+	const struct known_person *p;
 	auto_person *person = NULL;
 
-	for (const struct change *at = out->v + x->from; at < out->v + out->n; at++) {
-		const struct access_token *t =
-			(const void *)store_get(x->c->view, KIND_TOKEN, at->id);
-
-		if (!t)
-			continue;
-		(void)buf_addf(item(&detail), "token %s", t->spec.name);
-		if (!newest || token_identified(t) > token_identified(newest))
-			newest = t;
-	}
-	person = person_new(newest ? newest->identity : NULL);
+	people_list(x->c->view, &all);
+	if (!MAP_GET(&all.by_id, x->c->answer->id))
+		people_add_former(x->c->view, &all);
+	p = MAP_GET(&all.by_id, x->c->answer->id);
+	for (size_t i = 0; p && i < p->tokens.n; i++)
+		(void)buf_addf(item(&detail), "token %s", p->tokens.v[i]->spec.name);
+	person = person_new(p ? p->identity : NULL);
 	recorder_add(x, person ? person->name : NULL, x->c->answer->id, detail.p,
 		     &(struct strs){0});
 }
@@ -482,7 +480,7 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 		recorder_add(&x, r->stack->name, NULL, detail.p, &(struct strs){0});
 	} else if (r->op == CONTROL_OIDC_SET) {
 		oidc_rule_record(&x, r->oidc);
-	} else if (r->op == CONTROL_PERSON_REMOVE) {
+	} else if (r->op == CONTROL_PERSON_REMOVE || r->op == CONTROL_PERSON_READMIT) {
 		person_record(&x);
 	} else {
 		object_record(&x, r);

@@ -13,6 +13,8 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/access/people.h"
+#include "manager/access/restored.h"
 #include "manager/control/control_access.h"
 #include "manager/control/control_follow_token.h"
 #include "manager/control/control_oidc_provider.h"
@@ -298,6 +300,9 @@ int control_oidc_exchange(struct control *c, const struct control_request *r, st
 		return err_set(e, -EINVAL, "the exchange lacks an identity or a hash");
 	if (!rule)
 		return err_set(e, -EKEYREVOKED, "the OIDC rule was changed or removed");
+	if (person_admission_check(c->view, r->caller->identity, e) < 0 ||
+	    restored_check(c->view, &rule->o, e) < 0)
+		return -EACCES;
 	n = oidc_tokens_collect(c, rule->o.id);
 	replaces = oidc_rule_is_for_people(&rule->spec) &&
 		   person_tokens_trim(c, rule->o.id, r->caller->identity,

@@ -1,5 +1,6 @@
 /*
- * Requests that create, update and revoke API tokens, and that create or replace the API CA.
+ * Requests that create, update, revoke and confirm API tokens, and that create or replace the API
+ * CA.
  *
  * The manager that serves the client generates the secret and sends only its hash.
  */
@@ -301,6 +302,19 @@ int control_token_remove(struct control *c, const struct control_request *r, str
 		return rc;
 	str_set(&c->answer->id, o->id);
 	changes_delete(c->out, o);
+	return 0;
+}
+
+int control_tokens_confirm(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct cluster *old = store_cluster(c->view);
+	struct cluster *next;
+
+	if (!old || !old->tokens_unconfirmed)
+		return 0;
+	next = object_clone(&old->o);
+	next->tokens_unconfirmed = false;
+	changes_update(c->out, &old->o, &next->o, c->now_ns);
 	return 0;
 }
 

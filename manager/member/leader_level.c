@@ -48,6 +48,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, r->repository && repository_is_append_only(r->repository),
 			FEATURE_BACKUP_CHECKS, CHECK_APPEND_ONLY_FEATURE);
 	feature_use_add(u, r->op == CONTROL_PERSON_REMOVE, FEATURE_PEOPLE, "removing a person");
+	feature_use_add(u, r->op == CONTROL_PERSON_READMIT || r->op == CONTROL_TOKENS_CONFIRM,
+			FEATURE_SAFE_ACCESS, "readmitting a person or confirming tokens");
 	feature_use_add(u, r->kept, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE);
 	feature_use_add(u, r->foreign, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE);
 }

@@ -270,6 +270,10 @@ static const struct {
 				    false},
 	[PROBLEM_FOLLOW_SUSPENDED] = {"follow-suspended",
 				      "Correct the branch, and run `shoal stack resume`.", false},
+	[PROBLEM_TOKENS_UNCONFIRMED] = {"tokens-unconfirmed",
+					"Remove the tokens, OIDC rules and people that were "
+					"revoked after the backup, and run `shoal token confirm`.",
+					false},
 	[PROBLEM_EXPIRY_SUSPENDED] = {"expiry-suspended",
 				      "Deploy it with a new --expires, or with `--expires never`.",
 				      false},

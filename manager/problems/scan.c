@@ -11,6 +11,7 @@
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
+#include "manager/access/restored.h"
 #include "manager/problems/dns_problems.h"
 #include "manager/problems/encryption_problems.h"
 #include "manager/problems/follow_problems.h"
@@ -262,6 +263,16 @@ static void scan_stack(struct problem_scan *s, const struct stack_record *record
 	}
 }
 
+static void scan_restored_tokens(struct problem_scan *s)
+{
+	const struct problem_draft d = {
+		.code = PROBLEM_TOKENS_UNCONFIRMED,
+		.message = "The backup does not know which of them were revoked later."};
+
+	if (restored_count(s->view))
+		problem_report(&s->sink, &d, "The restored API tokens and OIDC rules are refused");
+}
+
 static void scan_advance(struct problem_scan *s, const struct usage *usage)
 {
 	const void *o = store_walk_next(&s->walk);
@@ -289,6 +300,7 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 			dns_problems(s->view, &s->sink);
 			repository_problems(s->view, s->now_ns, &s->sink);
 			image_backup_problems(s->view, &s->sink);
+			scan_restored_tokens(s);
 		}
 		s->kind = KIND_SERVICE;
 		store_walk_kind(&s->walk, s->view, s->kind);

@@ -52,6 +52,7 @@ static const struct field access_token_fields[] = {
 	FIELD_LIST(T, 30, tenures, NULL, 0, stack_tenure),
 	FIELD_STR(T, 31, creator, NULL, 0),
 	FIELD_ENUM(T, 32, client, "Client", FIELD_OMIT, token_client_names),
+	FIELD_BOOL(T, 33, restored, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(access_token, access_token_fields, TABLE_REST(access_token));
@@ -107,6 +108,7 @@ static const struct field oidc_rule_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_OBJ(T, 10, spec, "Spec", 0, oidc_rule_spec),
 	FIELD_LIST(T, 11, tenures, NULL, 0, stack_tenure),
+	FIELD_BOOL(T, 12, restored, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(oidc_rule, oidc_rule_fields, TABLE_REST(oidc_rule));

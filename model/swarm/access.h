@@ -63,6 +63,7 @@ struct access_token {
 	struct stack_tenures tenures; /* empty if a rule issued it; those of the rule count */
 	char *creator; /* the identity of the person who created it, also through other tokens */
 	enum token_client client;
+	bool restored; /* it comes from a backup; see manager/access/restored.h */
 	struct table_rest *rest;
 };
 extern const struct table access_token_table;
@@ -129,6 +130,7 @@ struct oidc_rule {
 	struct object o;
 	struct oidc_rule_spec spec;
 	struct stack_tenures tenures;
+	bool restored; /* as in struct access_token */
 	struct table_rest *rest;
 };
 extern const struct table oidc_rule_table;

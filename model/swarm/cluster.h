@@ -167,7 +167,9 @@ struct cluster {
 	struct overlay_keys overlay_keys; /* never in an API response */
 	bool ingress_created; /* the swarm has had an ingress network; a user may have removed it */
 	bool rotates_logs;    /* see task.rotates_log; false in swarms of earlier releases */
-	struct bytes unlock_key; /* empty unless managers are locked automatically */
+	struct bytes unlock_key;    /* empty unless managers are locked automatically */
+	struct strs removed_people; /* the identities of those who may not sign in */
+	bool tokens_unconfirmed;    /* tokens and OIDC rules with `restored` are refused */
 	/* These are not in the spec, which clients write back without what they do not know. */
 	bool encrypted;           /* all traffic between nodes is encrypted */
 	bool plain_accepted;      /* an operator has chosen not to encrypt it */

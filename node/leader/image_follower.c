@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/access/restored.h"
 #include "manager/member/member.h"
 #include "manager/rules/service_follow.h"
 #include "manager/rules/service_migration.h"
@@ -373,6 +374,15 @@ static bool follower_advance(struct image_follower *f, const struct service *s, 
 	return true;
 }
 
+/* A refusal would last until the tag moves again, so the update waits for a later poll instead. */
+static bool owner_is_unconfirmed(const struct store *store, const struct service *s)
+{
+	const struct caller *owner = s->follow->owner;
+	const struct object *token = store_get(store, KIND_TOKEN, str_or_empty(owner->token));
+
+	return token && restored_is_unconfirmed(store, token);
+}
+
 /* Sends the next write that the result of the service's poll calls for, or returns false. */
 static bool follower_apply(struct image_follower *f, const char *id)
 {
@@ -391,7 +401,8 @@ static bool follower_apply(struct image_follower *f, const char *id)
 		str_set(&state->fault, p->fault);
 	if (follow_state_write(f, s, state))
 		return true;
-	return p->digest && service_follow_is_due(store, s, now_ns) && follower_advance(f, s, p);
+	return p->digest && service_follow_is_due(store, s, now_ns) &&
+	       !owner_is_unconfirmed(store, s) && follower_advance(f, s, p);
 }
 
 static void follower_step(struct world_timer *timer)

@@ -55,6 +55,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     (tmp_path / "compose.yaml").write_text(STACK.format(image=IMAGE, log=log))
     ok(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", tmp_path / "compose.yaml", "shop")
     wait_for("the first start", log.read_text, LONG_S)
+    ok(swarm, "m1", "token", "create", "ci", "--role=read")
     scratch = Ledger(swarm, "scratch")
     (volume_path(swarm, "w1", "shop_data") / "value").write_text("orders")
     ok(swarm, "m1", "backup", "run", "shop_db")
@@ -78,6 +79,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     # The database needs a worker, so its restore waits. The client and the daemon are interrupted meanwhile.
     said = ok(swarm, "m2", "backup", "rebuild", *flags, "--detach")
     assert unlock_key in said and "shoal swarm join-token" in said
+    assert "`shoal token confirm`" in said and ok(swarm, "m2", "token", "confirm") == "Confirmed token ci\n"
     assert "scratch.1 has no backup, and waits" in said and f"Image {IMAGE} (" in said
     swarm.wait_running("m2", "shop_web", 1, LONG_S)
     data = ("service", "data", "--format={{.Node}}|{{.LastBackup}}|{{.Operation}}", "shop_db")

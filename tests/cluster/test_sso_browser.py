@@ -291,7 +291,10 @@ def test_an_admin_removes_a_person(swarm, page, tmp_path):
         admin.sees("Remove ann@example.com?", "no more commits")
         admin.audit("people remove")
         admin.click("Remove")
-        admin.sees("Removed ann@example.com", "can sign in again", "--take-over")
+        admin.sees("Removed ann@example.com", "--take-over")
+        admin.click("Close")
+        admin.act("Readmit")
+        admin.sees("Nobody is signed in")
     page.sees("The session has ended")
     wait_closed(streams)
 

@@ -46,7 +46,7 @@ def test_a_sign_in_outlives_the_leader_that_started_it(make_cluster, tmp_path):
             assert Client(swarm, json.loads(issued.body)["Token"], ca=ca).ask(node).status == 200
 
 
-def test_a_backup_keeps_the_client_secret_and_its_restore_names_the_people(make_cluster, tmp_path):
+def test_a_backup_keeps_the_client_secret_and_nobody_signs_in_before_the_confirmation(make_cluster, tmp_path):
     swarm, file, key = make_cluster(2, 0, *FLAGS, formed=False), tmp_path / "backup", tmp_path / "key"
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"}, 60)
     with provider_of(swarm, tmp_path) as provider:
@@ -58,8 +58,16 @@ def test_a_backup_keeps_the_client_secret_and_its_restore_names_the_people(make_
         shoal(swarm, "m1", "swarm", "backup", "--key-file", str(key), str(file))
         assert SECRET.encode() not in file.read_bytes()
         restore = "swarm", "restore", "--key-file", str(key), str(file)
-        assert "`person rm`" in shoal(swarm, "m2", *restore, "--dry-run")
-        assert "  ann@example.com: 1 session, stack shop\n" in shoal(swarm, "m2", *restore)
+        assert "`shoal token confirm`" in shoal(swarm, "m2", *restore, "--dry-run")
+        assert "`shoal token confirm`" in shoal(swarm, "m2", *restore)
         ca = swarm.get("m2", "/access/ca")["Certificates"]
-        issued = Client(swarm, VERIFIER, ca=ca).ask("m2", "POST", begin(swarm, provider, "m2", ca))
-        assert issued.status == 201, issued
+
+        def sign_in():
+            return Client(swarm, VERIFIER, ca=ca).ask("m2", "POST", begin(swarm, provider, "m2", ca))
+
+        for refused in sign_in(), ann.ask("m2"):
+            assert refused.status == 403 and "`shoal token confirm`" in refused.body, refused
+        follow, = swarm.get("m2", "/follows")
+        assert follow["State"] == "blocked" and "`shoal token confirm`" in follow["Message"]
+        shoal(swarm, "m2", "token", "confirm")
+        assert sign_in().status == 201 and swarm.get("m2", "/follows")[0]["State"] != "blocked"

@@ -107,10 +107,12 @@ def test_rules_and_tokens_outlast_mixed_versions_the_migration_and_an_old_backup
             assert set(shown.split()) == {"ann@example.com"}, argv
         shoal(swarm, "m1", "person", "rm", "ann@example.com")
         person.wait_status("m2", 401)
+        assert sign_in("m2").status == 403
 
         shoal(swarm, "w1", "swarm", "leave", "--force")
         upgrade("w1")
         shoal(swarm, "w1", "swarm", "restore", "--advertise-addr", "10.200.1.1", *backup)
+        shoal(swarm, "w1", "token", "confirm")
         assert_works("w1")
         put("w1", "qa", bare)
         assert_works("w1")

@@ -555,6 +555,8 @@ REFUSED = {
     "predict the loss of a node":
         lambda a: a.may("GET", "/impact") or a.may("GET", f"/nodes/{a.task('web')['NodeID']}/impact"),
     "read the audit log": lambda a: a.may("GET", "/audit"),
+    "readmit a person": lambda a: a.ask("POST", f"/people/{person_of(a)[0]}/readmit").status != 403,
+    "confirm restored tokens": lambda a: a.may("POST", "/tokens/confirm"),
     "read a variable with a read token": reads_variable,
 }
 

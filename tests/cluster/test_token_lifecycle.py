@@ -58,8 +58,10 @@ def test_tokens_survive_restart_unlock_recovery_and_restore(make_cluster, tmp_pa
     swarm.ask("m1", "POST", "/swarm/unlock", key)
     accepted("m1")
     restored = shoal(swarm, "m3", "swarm", "restore", "--key-file", tmp_path / "key", tmp_path / "backup")
-    assert "API tokens:   ci, jobs:*\n" in restored and "even if they were revoked or narrowed" in restored
-    assert "The OIDC rule jobs applies again" in restored and len(swarm.get("m3", "/oidc/rules")) == 1
+    assert "API tokens:   ci, jobs:*\n" in restored and "`shoal token confirm`" in restored
+    for client in clients:
+        client.wait_status("m3", 403, "/services")
+    shoal(swarm, "m3", "token", "confirm")
     accepted("m3")
 
 

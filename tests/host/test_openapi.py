@@ -262,6 +262,9 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     assert call("PersonList", 200) == []
     call("PersonDelete", 404)
     succeeded.add("PersonDelete")  # A person needs TLS to sign in, so test_people.py checks its response.
+    call("PersonReadmit", 404)
+    succeeded.add("PersonReadmit")
+    call("TokenConfirm", 204)
     call("OIDCRuleDelete", 204)
     call("TokenDelete", 204)
     call("TokenInspect", 404)

@@ -34,15 +34,15 @@ def sign_in(manager, tmp_path_factory):
     with network_of(manager.host.pid):
         listener = socket.create_server(("127.0.0.1", 0))
 
-    def signed_in(subject, address=None, group="shop", redirect=REDIRECT, **claims):
+    def signed_in(subject, address=None, group="shop", redirect=REDIRECT, refusal=None, **claims):
         verifier, query = secrets.token_hex(), {"issuer": provider.url, "redirect_uri": redirect}
         link = manager.remote().request("GET", "/oidc/login/url?" + urlencode(
             {**query, "state": "s" * 43, "code_challenge": challenge(verifier)})).json["URL"]
         person = {"sub": subject, "email": address or "", "email_verified": bool(address), "groups": [group], **claims}
         code = dict(parse_qsl(urlsplit(provider.approve(link, person)).query))["code"]
         issued = manager.remote(verifier).request("POST", "/oidc/login?" + urlencode({**query, "code": code}))
-        assert issued.status == 201, issued.body
-        return manager.remote(issued.json["Token"])
+        assert issued.status == (403 if refusal else 201) and (refusal or "") in issued.body.decode(), issued.body
+        return manager.remote(issued.json.get("Token"))
 
     with Provider(listener, ca) as provider:
         for name, rule in ("shop", provider.rule(Stacks=["shop", "site"])), (
@@ -68,6 +68,10 @@ def deploy(client, stack, **service):
 
 def column(client, field, *argv):
     return client.shoal(*argv, "--format", f"{{{{.{field}}}}}").splitlines()
+
+
+def status(admin, name):
+    return dict(zip(column(admin, "Name", "person", "ls"), column(admin, "Status", "person", "ls"))).get(name)
 
 
 def test_a_person_is_shown_filtered_and_removed(manager, sign_in, admin):
@@ -103,15 +107,30 @@ def test_a_person_is_shown_filtered_and_removed(manager, sign_in, admin):
         with contextlib.suppress(http.client.IncompleteRead, ConnectionError, ssl.SSLError):
             events.read()
     assert done.stdout == "ann@example.com\n"
-    assert "can sign in again" in done.stderr and "no more commits: site" in done.stderr, done
+    assert "can sign in again" not in done.stderr and "no more commits: site" in done.stderr, done
     assert [is_valid(client) for client in (before, ann, bob)] == [False, False, True]
-    assert not admin.shoal("token", "ls", "-q", *only_ann) and "ann@" not in admin.shoal("person", "ls")
+    assert not admin.shoal("token", "ls", "-q", *only_ann) and status(admin, "ann@example.com") == "removed"
     assert column(admin, "Object", "audit", "--filter", "operation=PersonDelete", "--filter", "result=ok") == [
         "ann@example.com"]
-    assert "not found" in admin.run(SHOAL, "person", "rm", "ann@example.com").stderr
+    assert admin.shoal("person", "rm", "ann@example.com") == "ann@example.com"
     assert bob.request("POST", "/follows/site/update", {"TakeOver": True}).status == 200
     assert bob.request("GET", "/follows?stack=site").json[0]["Person"]["Name"] == "bob@example.com"
-    assert is_valid(sign_in("ann", "ann@example.com"))
+    sign_in("ann", "ann@example.com", refusal=f"`shoal person readmit {listed['ID'][:12]}`")
+    sign_in("ann", "ann@new.example.com", "ops", UI, refusal="an admin has removed")
+    assert bob.request("POST", "/people/ann@example.com/readmit").status == 403
+    assert "no such person was removed" in admin.run(SHOAL, "person", "readmit", "bob@example.com").stderr
+    assert admin.shoal("person", "readmit", "ann@example.com") == "ann@example.com"
+    assert is_valid(sign_in("ann", "ann@example.com")) and not is_valid(ann)
+    assert status(admin, "ann@example.com") == "admitted"
+    assert column(admin, "Object", "audit", "--filter", "operation=PersonReadmit", "--filter", "result=ok") == [
+        "ann@example.com"]
+
+
+def test_a_person_who_has_signed_out_can_be_removed(sign_in, admin):
+    assert sign_in("fay", "fay@example.com").request("POST", "/oidc/logout").status == 204
+    assert status(admin, "fay@example.com") is None
+    admin.shoal("person", "rm", "fay@example.com")
+    sign_in("fay", "fay@example.com", refusal="an admin has removed")
 
 
 def test_a_chosen_name_selects_nobody_else(sign_in, admin):
@@ -143,16 +162,17 @@ def test_the_tokens_that_a_removed_admin_created_can_be_found(manager, sign_in, 
     deploy(root, "tags", image=image, deploy={"replicas": 0, "labels": {"shoal.image.follow": "update"}})
     removed = root.request("DELETE", "/people/root@example.com")
     assert removed.status == 200 and "first" in removed.json["Warnings"][-1] and not is_valid(root)
-    assert "no more images: tags_web" in removed.json["Warnings"][1]
+    assert "no more images: tags_web" in removed.json["Warnings"][0]
     assert column(admin, "Name", "token", "ls", "--filter", "creator=root@example.com") == ["first", "second"]
     assert "created by root@example.com" in admin.shoal("token", "ls") and "root@" in admin.shoal("person", "ls")
     admin.shoal("token", "rm", "first", "second")
+    admin.shoal("person", "readmit", "root@example.com")
     assert "root@" not in admin.shoal("person", "ls")
 
 
-def test_removing_somebody_without_tokens_fails_and_explains_why(admin):
+def test_removing_somebody_unknown_fails_and_explains_why(admin):
     done = admin.run(SHOAL, "person", "rm", "nobody@example.com")
-    assert done.returncode == 1 and "nothing to revoke" in done.stderr and "provider decides" in done.stderr, done
+    assert done.returncode == 1 and "not found" in done.stderr and "disable the account" in done.stderr, done
 
 
 def test_removing_a_rule_warns_about_its_sessions_and_followed_stacks(manager, sign_in, admin):

@@ -81,7 +81,7 @@ TABLE = [
         POST /proxy/dns, POST /proxy/dns/plan,
         GET /oidc/rules, GET /oidc/rules/{id}, PUT /oidc/rules/{id}, DELETE /oidc/rules/{id},
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
-        POST /tokens/{id}/update, GET /people, DELETE /people/{id},
+        POST /tokens/{id}/update, POST /tokens/confirm, GET /people, DELETE /people/{id}, POST /people/{id}/readmit,
         POST /access/ca/rotate, GET /audit"""),
     (set(), "POST /oidc/rules/{id}/token"),  # only for identity tokens
     (set(), "POST /follows/{name}/webhook"),  # only with a signature

@@ -318,6 +318,7 @@ def sign_in(swarm):
     person = json.loads(Client(swarm, verifier).ask(via, "POST", path).body)["Person"]["ID"]
     assert person.encode() in swarm.raw(via, "GET", "/people")
     swarm.raw(via, "DELETE", f"/people/{person}")
+    swarm.raw(via, "POST", f"/people/{person}/readmit")
     swarm.raw(via, "DELETE", f"/oidc/rules/{name}")
 
 

@@ -1,4 +1,4 @@
-/** The people who have a token or have created one, and their removal. */
+/** The people whom the swarm knows, their removal and their readmission. */
 import { get, repeat, request } from "../api/client.js";
 import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
@@ -11,7 +11,7 @@ import { ago, button, empty, filterInput, heading, panel, table } from "../parts
 /**
  * @typedef {Stored & {Client?: string, ExpiresAt: string}} SignIn
  * @typedef {Person & {Rules?: string[], LastUsedAt?: string, Sessions?: SignIn[], FollowedStacks?: string[],
- *   FollowedServices?: string[], CreatedTokens?: string[]}} KnownPerson
+ *   FollowedServices?: string[], CreatedTokens?: string[], Removed?: boolean}} KnownPerson
  */
 
 const PEOPLE_MS = 5000;
@@ -24,19 +24,29 @@ const consequence = (text, names) => names && h("p.notice.warn", null, `${text}:
 /** @param {KnownPerson} person @param {() => void} changed */
 function askRemove({ ID, Name, Sessions = [], FollowedStacks, FollowedServices, CreatedTokens }, changed) {
   async function run() {
-    /** @type {{Warnings: string[]}} */
-    const { Warnings } = await (await request("DELETE", `/people/${ID}`)).json();
+    /** @type {{Warnings?: string[]}} */
+    const { Warnings = [] } = await (await request("DELETE", `/people/${ID}`)).json();
     changed();
     return { title: `Removed ${Name}`, body: Warnings.map(warning) };
   }
   ask({ title: `Remove ${Name}?`, action: "Remove", danger: true, run, body: [
     h("p", null, `This ends ${count(Sessions.length, "session")}, and closes the person's terminals, logs and port forwards. `,
-      "They can sign in again for as long as the provider admits them, so disable their account there first."),
+      "They cannot sign in again until an admin readmits them."),
     consequence("These stacks get no more commits until somebody else takes them over", FollowedStacks),
     FollowedStacks && h("p", null, "Replace their git credentials and webhook keys too, if this person has entered or seen them."),
     consequence("These services get no more images until somebody else takes them over", FollowedServices),
     consequence("The tokens that the person created stay valid until you revoke them", CreatedTokens),
     ID === state.identity.Person?.ID && h("p.notice.warn", null, "This is you, so your session will end.")] });
+}
+
+/** @param {KnownPerson} person @param {() => void} changed */
+function askReadmit({ ID, Name }, changed) {
+  async function run() {
+    await request("POST", `/people/${ID}/readmit`);
+    changed();
+  }
+  ask({ title: `Readmit ${Name}?`, action: "Readmit", run,
+    body: h("p", null, "They can then sign in again with every rule that matches them.") });
 }
 
 /** @param {SignIn} session */
@@ -60,10 +70,12 @@ export function people(id, tab, signal) {
         Person: p => [h("a", { href: `#/activity/audit?person=${p.ID}`, title: "Show the audit log" }, p.Name),
           h("div.muted", { title: `Subject ${p.Subject}` }, p.Issuer.replace("https://", ""))],
         Rules: p => p.Rules?.join(", "), "Last used": p => p.LastUsedAt && ago(p.LastUsedAt),
-        Sessions: p => p.Sessions ? sortedBy(p.Sessions, s => s.ExpiresAt).map(sessionLine) : h("span.muted", null, "None"),
+        Sessions: p => p.Sessions ? sortedBy(p.Sessions, s => s.ExpiresAt).map(sessionLine)
+          : h("span.muted", null, p.Removed ? "Removed" : "None"),
         Follows: p => [links(p.FollowedStacks, stackPath), links(p.FollowedServices, name => `services?q=${name}`)],
         "Created tokens": p => links(p.CreatedTokens, name => `tokens?q=${name}`),
-        "": p => button("Remove", () => askRemove(p, () => loop.interrupt()), "danger"),
+        "": p => p.Removed ? button("Readmit", () => askReadmit(p, () => loop.interrupt()))
+          : button("Remove", () => askRemove(p, () => loop.interrupt()), "danger"),
       }))];
   };
 }

@@ -32,6 +32,7 @@
 #define LIMIT_SSO_SOURCE_WAITERS 8 /* those from one address */
 #define LIMIT_SSO_PERSON_TOKENS 8  /* of one person and rule, for browsers and for the CLI each */
 #define LIMIT_SSO_WARNING_NAMES 20 /* names in a warning about a removed person */
+#define LIMIT_SSO_REMOVED 1024     /* removed people whom a swarm keeps out */
 #define LIMIT_SSO_RULE_NAMES 2048  /* bytes of the list of a person's rules */
 #define LIMIT_SSO_CALLBACKS 16     /* of one provider */
 #define LIMIT_SSO_WAIT_MS 600000   /* for which the CLI waits for the person */

@@ -6,6 +6,7 @@
 #include "base/limits/swarm/oidc.h"
 #include "base/str.h"
 #include "manager/access/people.h"
+#include "manager/access/restored.h"
 #include "manager/manager_backup.h"
 #include "manager/rules/maintenance.h"
 #include "manager/rules/stack_state.h"
@@ -123,8 +124,10 @@ static char *ann_remove(size_t tokens)
 	char *warning;
 
 	assert_done(control_build(&c, &r, &last));
-	assert_int_equal(out.n, tokens);
-	warning = xstrdup(removal.warnings.v[removal.warnings.n - 1]);
+	LIST_EACH (change, &out)
+		tokens -= change->kind == KIND_TOKEN;
+	assert_int_equal(tokens, 0);
+	warning = xstrdup(removal.warnings.n ? removal.warnings.v[removal.warnings.n - 1] : "");
 	table_done(&control_answer_table, &removal);
 	changes_done(&out);
 	return warning;
@@ -315,6 +318,57 @@ static void a_refusal_names_the_person(void **state)
 	assert_non_null(strstr(err_text(&last), "ann@example.test (rule shop) may not"));
 }
 
+/* Stores a cluster at this feature level, from which `people` others were removed. */
+static void cluster_put(uint32_t level, unsigned people)
+{
+	struct cluster *c = object_clone(&store_cluster(store)->o);
+
+	c->feature_level = level;
+	while (c->removed_people.n < people)
+		*LIST_ADD(&c->removed_people) =
+			xasprintf("%0200u@a sub=x%zu iss=" ISSUER, 0, c->removed_people.n);
+	put(&store_cluster(store)->o, &c->o);
+	level_set(level);
+}
+
+static void a_removal_that_cannot_be_stored_still_revokes_and_warns(void **state)
+{
+	auto_free char *old = NULL, *last_one = NULL, *full = NULL;
+
+	rule_set("a");
+	free(sign_in("a", ANN));
+	cluster_put(FEATURE_SAFE_ACCESS - 1, 0);
+	old = ann_remove(1);
+	assert_non_null(strstr(old, "can sign in again, because keeping a person out requires"));
+	cluster_put(FEATURE_LEVEL, LIMIT_SSO_REMOVED - 1);
+	last_one = ann_remove(1);
+	assert_string_equal(last_one, "");
+	cluster_put(FEATURE_LEVEL, LIMIT_SSO_REMOVED);
+	full = ann_remove(1);
+	assert_non_null(strstr(full, "can sign in again, because a swarm keeps at most"));
+}
+
+static void the_leader_refuses_a_restored_token_until_the_confirmation(void **state)
+{
+	const struct control_request confirm = {.op = CONTROL_TOKENS_CONFIRM};
+	struct cluster *cluster = object_clone(&store_cluster(store)->o);
+	auto_free char *ann = NULL;
+	struct store_result applied;
+	struct changes out;
+
+	rule_set("a");
+	ann = sign_in("a", ANN);
+	changes_init(&out);
+	restored_access_suspend(store, cluster, &out);
+	changes_update(&out, &store_cluster(store)->o, &cluster->o, 1);
+	store_apply_changes(store, &out, &applied);
+	changes_done(&out);
+	assert_int_equal(ask_as(ann, confirm), -EACCES);
+	assert_done(ask(store, &confirm, NULL));
+	assert_int_equal(restored_count(store), 0);
+	(void)token_create_as(ann, "created");
+}
+
 /* Stores a repository whose state was saved at the time 2. */
 static void repository_put(void)
 {
@@ -373,6 +427,8 @@ int main(void)
 		STACK_TEST(a_retried_commit_names_who_has_retried_it),
 		STACK_TEST(removing_a_rule_names_the_stacks_that_stop_following),
 		STACK_TEST(a_refusal_names_the_person),
+		STACK_TEST(a_removal_that_cannot_be_stored_still_revokes_and_warns),
+		STACK_TEST(the_leader_refuses_a_restored_token_until_the_confirmation),
 		STACK_TEST(a_removal_makes_a_backup_of_the_state_due),
 		STACK_TEST(a_rebuild_drops_only_the_sessions_of_people),
 	};
