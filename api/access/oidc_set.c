@@ -213,7 +213,6 @@ static void rule_write_start(struct api_req *r, struct manager *m)
 	const struct api_swarm *swarm = r->ctx;
 	struct rule_write *w = xcalloc(1, sizeof *w);
 	const struct store *s = manager_store(m);
-	struct oidc_provider_spec before;
 	struct err invalid = ERR_INIT;
 	struct oidc_rule_spec spec;
 
@@ -232,8 +231,6 @@ static void rule_write_start(struct api_req *r, struct manager *m)
 	w->probe = (struct oidc_probe){.engine = swarm->engine,
 				       .ended = rule_write_probed,
 				       .claims_seen = rule_has_admitted(s, &spec)};
-	before = oidc_provider_settings(s, spec.issuer);
-	oidc_callbacks_review(&spec, &before, &w->probe.warnings);
 	oidc_probe_start(&w->probe, &spec);
 }
 

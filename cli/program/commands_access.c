@@ -12,7 +12,8 @@ static const struct flag oidc_login_flags[] = {
 static const struct flag oidc_set_flags[] = {
 	{"audience", 0, FLAG_STRING,
 	 "Required value of the claim aud, such as this swarm's DNS name"},
-	{"callback", 0, FLAG_LIST, "Redirect URI that is registered for the CLI"},
+	{"callback", 0, FLAG_LIST,
+	 "The CLI's redirect URI (default http://127.0.0.1:8250/callback/HOST)"},
 	{"claim", 0, FLAG_LIST, "Require a claim (NAME=VALUE); * matches any text"},
 	{"clear", 0, FLAG_LIST,
 	 "Clear a provider's callback, client-secret, issuer-ca, keys-url, scope or trust-email"},

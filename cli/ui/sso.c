@@ -139,17 +139,19 @@ static int sso_callback_open(struct sso_attempt *a, const struct flags *f, struc
 {
 	const char *host = strstr(a->to->url, "//") + 2;
 	auto_free char *address = xstrndup(host, strcspn(host, "/"));
+	auto_free char *uri = NULL;
 	struct oidc_callback chosen;
 
-	if (oidc_callback_choose(&a->callbacks, address, &chosen, e) < 0)
+	if (oidc_callback_choose(&a->callbacks, address, &uri, e) < 0)
 		return e->code;
+	(void)oidc_callback_parse(uri, &chosen);
 	if (flag_is_set(f, "port"))
 		chosen.port = (unsigned)flag_get(f, "port")->number;
 	a->callback.listener = loopback_listen(&chosen.port, e);
 	if (a->callback.listener < 0)
 		return e->code;
-	a->callback.path = chosen.path;
 	a->redirect_uri = xasprintf("%s%u%s", chosen.origin, chosen.port, chosen.path);
+	a->callback.path = strchr(a->redirect_uri + strlen(chosen.origin), '/');
 	return 0;
 }
 

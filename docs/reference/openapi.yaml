@@ -2136,7 +2136,8 @@ paths:
                       items: {type: string}
                       description: >-
                         The CLI's redirect URIs; by default `http://127.0.0.1:8250/callback`. A client must use one that ends in
-                        a host only if it has verified that host, and must accept a response only at the path that it uses.
+                        the host that it has verified, or append `/HOST` to one that names none. It must accept a response
+                        only at that path.
         "403": {description: The connection has no TLS.}
         default: {$ref: "#/components/responses/Error"}
 
@@ -2151,7 +2152,7 @@ paths:
         - name: redirect_uri
           in: query
           required: true
-          description: "One of the provider's callbacks with any port, or `https://HOST/ui/`"
+          description: "One of the provider's callbacks with any port and ending in a host, or `https://HOST/ui/`"
           schema: {type: string}
         - {name: state, in: query, required: true, schema: {type: string}}
         - {name: code_challenge, in: query, required: true, description: The verifier's S256 challenge, schema: {type: string}}
@@ -2179,7 +2180,7 @@ paths:
         - name: redirect_uri
           in: query
           required: true
-          description: "One of the provider's callbacks with any port, or `https://HOST/ui/`"
+          description: "One of the provider's callbacks with any port and ending in a host, or `https://HOST/ui/`"
           schema: {type: string}
         - {name: code, in: query, required: true, schema: {type: string}}
         - {name: iss, in: query, description: From the provider's response, schema: {type: string}}

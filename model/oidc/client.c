@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/limits/swarm/oidc.h"
+#include "base/mem.h"
 #include "base/str.h"
 #include "model/oidc/rule.h"
 
@@ -77,32 +78,46 @@ static bool callback_swarm_is_at(const char *swarm, const char *address)
 	       (!address[n] || address + n == strrchr(address, ':'));
 }
 
-int oidc_callback_choose(const struct strs *callbacks, const char *address,
-			 struct oidc_callback *ret, struct err *e)
+/* Returns the unbound callback with the address's host. [fd00::1] becomes ipv6_fd00__1. */
+static char *callback_bind(const char *unbound, const char *address)
+{
+	bool ipv6 = *address == '[';
+	int n = (int)strcspn(address + ipv6, ipv6 ? "]" : ":");
+	char *ret = xasprintf("%s/%s%.*s", unbound, ipv6 ? "ipv6_" : "", n, address + ipv6);
+
+	for (char *p = ret + strlen(unbound); *p; p++)
+		*p = (char)(*p == ':' ? '_' : tolower((unsigned char)*p));
+	return ret;
+}
+
+int oidc_callback_choose(const struct strs *callbacks, const char *address, char **ret,
+			 struct err *e)
 {
 	auto_buf names = BUF_INIT(ERR_MSG_MAX);
-	struct oidc_callback cb, unbound = {0};
+	auto_free char *derived = NULL;
+	struct oidc_callback cb;
+	const char *uri;
 
-	for (size_t i = 0; callback_at(callbacks, i); i++) {
-		if (!oidc_callback_parse(callback_at(callbacks, i), &cb))
+	for (size_t i = 0; (uri = callback_at(callbacks, i)); i++) {
+		if (!oidc_callback_parse(uri, &cb))
 			continue;
 		if (cb.swarm && callback_swarm_is_at(cb.swarm, address)) {
-			*ret = cb;
+			*ret = xstrdup(uri);
 			return 0;
 		}
 		if (cb.swarm)
 			(void)buf_addf(&names, "%s%s", names.len ? ", " : "", cb.swarm);
-		else if (!unbound.path)
-			unbound = cb;
+		else if (!derived)
+			derived = callback_bind(uri, address);
 	}
-	if (!unbound.path)
+	if (!derived || !oidc_callback_parse(derived, &cb))
 		return err_set(
 			e, -EPERM,
 			"cannot sign in to %s: the provider's client is registered for %.200s; "
 			"connect under that name, or ask an admin to add a callback with "
 			"`shoal oidc set --callback`",
 			address, names.len ? buf_text(&names) : "an unknown kind of address");
-	*ret = unbound;
+	*ret = TAKE_PTR(derived);
 	return 0;
 }
 
@@ -114,16 +129,22 @@ int oidc_redirect_check(const struct strs *callbacks, const char *uri, struct er
 	if (origin_len && strcmp(uri + origin_len, "/ui/") == 0)
 		return 0;
 	if (!oidc_callback_parse(uri, &sent))
-		return err_set(e, -EINVAL, "the redirect URI must be like %s or https://HOST/ui/",
-			       callback_at(callbacks, 0));
+		return err_set(e, -EINVAL,
+			       "the redirect URI must be like " OIDC_CALLBACK_DEFAULT
+			       "/HOST or https://HOST/ui/");
+	if (!sent.swarm)
+		return err_set(
+			e, -EINVAL,
+			"the redirect URI does not end in this swarm's host name, so another "
+			"swarm could use the sign-in; upgrade the shoal command");
 	for (size_t i = 0; callback_at(callbacks, i); i++)
 		if (oidc_callback_parse(callback_at(callbacks, i), &own) &&
-		    str_same(own.origin, sent.origin) && str_same(own.path, sent.path))
+		    str_same(own.origin, sent.origin) &&
+		    (!own.swarm || str_same(own.path, sent.path)))
 			return 0;
 	return err_set(e, -EINVAL,
 		       "the redirect URI is not one of the provider's callbacks, such as %.200s; "
-		       "upgrade the shoal command, or ask an admin to add it with `shoal oidc set "
-		       "--callback`",
+		       "ask an admin to add it with `shoal oidc set --callback`",
 		       callback_at(callbacks, 0));
 }
 

@@ -2,7 +2,8 @@
  * What is registered for a swarm's client at its provider: scopes and redirect URIs.
  *
  * A *callback* is a redirect URI of the CLI: "http://127.0.0.1:PORT/callback", or the same with
- * "localhost". It is *bound* if "/HOST" or "/HOST:PORT" follows, which names the swarm.
+ * "localhost". It is *bound* if "/HOST" or "/HOST:PORT" follows, which names the swarm. A sign-in
+ * uses only bound ones: an unbound one in a provider's settings stands for itself with any host.
  *
  * The CLI hands the provider's code to the swarm that it is connected to, and that swarm chooses
  * the link. So a swarm can obtain a code for another swarm's client, and redeem it there. Ports do
@@ -10,9 +11,10 @@
  *
  * - The provider sends a code only to a path that is registered for the client.
  * - The CLI takes a code only at the path of the callback that it has chosen.
- * - The CLI chooses a bound callback only if it names the host that TLS has verified.
+ * - The CLI's callback names the host that TLS has verified.
+ * - The swarm redeems no code that was sent to an unbound callback.
  *
- * Hence the code of a client with only bound callbacks reaches only the hosts that they name. A CA
+ * Hence a usable code reaches only the hosts that are registered for the client. A CA
  * would not identify a swarm, because the web UI's name has a certificate from a public CA.
  */
 #pragma once
@@ -35,12 +37,12 @@ struct oidc_callback {
 bool oidc_callback_parse(const char *uri, struct oidc_callback *ret);
 /*
  * Chooses the CLI's callback for the verified "HOST:PORT": the first that is bound to it, and
- * otherwise the first that is not bound. Returns 0, or -EPERM if there is neither.
+ * otherwise the first unbound one, with "/HOST" appended. The caller frees `*ret`. Returns 0, or
+ * -EPERM if there is neither.
  */
-int oidc_callback_choose(const struct strs *callbacks, const char *address,
-			 struct oidc_callback *ret, struct err *e);
-/* Checks that the URI is the web UI's, or one of the callbacks with any port. Returns 0 or -EINVAL.
- */
+int oidc_callback_choose(const struct strs *callbacks, const char *address, char **ret,
+			 struct err *e);
+/* Checks that the URI is the web UI's, or a bound callback with any port. Returns 0 or -EINVAL. */
 int oidc_redirect_check(const struct strs *callbacks, const char *uri, struct err *e);
 
 /* These two validate a provider's settings. They return 0 or -EINVAL. */

@@ -104,26 +104,6 @@ void oidc_rule_review(const struct oidc_rule_spec *rule, struct strs *ret)
 	breadth_review(rule, ret);
 }
 
-static bool callbacks_are_bound(const struct strs *callbacks)
-{
-	struct oidc_callback parts;
-
-	STRS_EACH (uri, callbacks)
-		if (!oidc_callback_parse(uri, &parts) || !parts.swarm)
-			return false;
-	return callbacks->n > 0;
-}
-
-void oidc_callbacks_review(const struct oidc_rule_spec *rule, const struct oidc_provider_spec *old,
-			   struct strs *ret)
-{
-	if (!callbacks_are_bound(&rule->callbacks) &&
-	    (!old->issuer || callbacks_are_bound(&old->callbacks)))
-		WARN(ret, "another swarm that a person signs in to can use that sign-in here; "
-			  "register only " OIDC_CALLBACK_DEFAULT "/HOST for the CLI, and pass it "
-			  "with --callback");
-}
-
 /* The provider's documents */
 
 static bool list_has(const json_t *list, const char *wanted)
@@ -284,7 +264,8 @@ void oidc_client_review(const struct oidc_rule_spec *rule, int status, const jso
 	if (strcmp(code, "invalid_client") == 0)
 		WARN(ret,
 		     "the provider refuses the client %s %s, or does not know the redirect URI %s; "
-		     "register that for the CLI, or correct the client with " CLIENT_COMMAND,
+		     "give a registered one with --callback, or correct the client "
+		     "with " CLIENT_COMMAND,
 		     rule->client_id, secret, oidc_review_redirect_uri(rule), rule->token.name);
 	else if (status == 401 || (strcmp(code, "unauthorized_client") == 0 &&
 				   strstr(jwt_text(body, "error_description"), "secret")))

@@ -12,12 +12,6 @@
 
 /* Warns about conditions that can never match, or that admit more people than they seem to. */
 void oidc_rule_review(const struct oidc_rule_spec *rule, struct strs *ret);
-/*
- * Warns if the rule creates a provider whose callbacks do not all name a swarm (client.h), or makes
- * it one. `old` has the provider's earlier settings, and is zero if it is new.
- */
-void oidc_callbacks_review(const struct oidc_rule_spec *rule, const struct oidc_provider_spec *old,
-			   struct strs *ret);
 /* Compares the discovery document with what a sign-in needs, and warns about addresses at Gitea. */
 void oidc_discovery_review(const struct oidc_rule_spec *rule, const json_t *discovery,
 			   struct strs *ret);

@@ -76,7 +76,7 @@ struct oidc_provider_spec {
 	char *client_id;
 	struct bytes client_secret; /* empty for a public client; never in JSON */
 	struct strs scopes;         /* to request besides "openid"; if empty, Shoal chooses */
-	struct strs callbacks;      /* the CLI's redirect URIs; if empty, /callback at any port */
+	struct strs callbacks;      /* the CLI's redirect URIs; see model/oidc/client.h */
 	bool trust_email;           /* addresses count as verified without email_verified */
 	struct table_rest *rest;
 };

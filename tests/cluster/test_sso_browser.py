@@ -39,7 +39,8 @@ def provider(swarm, tmp_path_factory):
     axe_source()
     ca = OperatorCa(tmp_path_factory.mktemp("sso") / "provider")
     cert, key = ca.sign("provider", f"subjectAltName=IP:{HUB}")
-    uris = ["http://127.0.0.1:8250/callback", f"https://{UI}/ui/", *map(ui_url, swarm.managers)]
+    uris = [f"https://{UI}/ui/", *map(ui_url, swarm.managers),
+            *(f"http://127.0.0.1:8250/callback/{node_address(node)}" for node in swarm.managers)]
     (settings := ca.root / "settings.json").write_text(json.dumps({
         "module": str(modules / "oidc-provider/lib/index.js"), "address": HUB, "cert": str(cert), "key": str(key),
         "client": {"client_id": CLIENT, "client_secret": SECRET, "redirect_uris": uris}, "groups": GROUPS}))

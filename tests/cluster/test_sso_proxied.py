@@ -8,7 +8,7 @@ import pytest
 from accesslib import OperatorCa
 from proxylib import enable, wait_served
 from registrylib import listen_in
-from ssolib import REDIRECT, Provider, cli_login
+from ssolib import Provider, cli_login
 from swarmlib import BIN
 from tokenlib import shoal
 from trafficlib import HUB, host, node_address
@@ -29,7 +29,7 @@ def test_the_printed_setting_works_for_docker_under_the_uis_name(make_cluster, t
     env = {"PATH": os.environ["PATH"], "DOCKER_CONFIG": str(config), "DOCKER_TLS_VERIFY": "1",
            "DOCKER_HOST": f"tcp://{UI}:443"}
     with Provider(listen_in(host(swarm, "hub"), HUB, 8443), OperatorCa(tmp_path / "provider")) as provider:
-        swarm.ask("m1", "PUT", "/oidc/rules/shop", provider.rule(Callbacks=[f"{REDIRECT}/{UI}"]))
+        swarm.ask("m1", "PUT", "/oidc/rules/shop", provider.rule())
         with cli_login([*enter, BIN / "shoal"], env) as (process, link):
             out, errors = process.communicate(provider.approve(link) + "\n", timeout=60)
     assert process.returncode == 0, errors

@@ -7,7 +7,7 @@ import outside
 import pytest
 from accesslib import OperatorCa
 from registrylib import listen_in
-from ssolib import CLIENT, SECRET, Provider
+from ssolib import CALLBACK, CLIENT, REDIRECT, SECRET, Provider
 from swarmlib import BIN, Refused
 from tokenlib import LISTEN, Client, shoal
 from trafficlib import HUB, host
@@ -56,7 +56,8 @@ def test_rules_and_tokens_outlast_mixed_versions_the_migration_and_an_old_backup
         wait_for(f"{node} knows the provider",
                  lambda: provider.url in stranger.ask(node, path="/oidc/login/providers").body, 60, passing=(OSError,))
         rules(node)
-        path = provider.login_path(lambda path: stranger.ask(node, path=path).body, VERIFIER)
+        path = provider.login_path(lambda path: stranger.ask(node, path=path).body, VERIFIER,
+                                   REDIRECT if node in upgraded else CALLBACK)
         return Client(swarm, VERIFIER, ca=ca).ask(node, "POST", path)
 
     def assert_works(*nodes):

@@ -339,7 +339,7 @@ def signs_in(a, b):
             a.swarm.ask("m1", "PUT", f"/oidc/rules/{tenant.stack}",
                         provider.rule(Claims=[f"groups={tenant.stack}"], Stacks=[tenant.scope]))
         verifier = "v" * 43
-        query = urlencode({"issuer": provider.url, "redirect_uri": "http://127.0.0.1:8250/callback"})
+        query = urlencode({"issuer": provider.url, "redirect_uri": "http://127.0.0.1:8250/callback/m1"})
         link = a.ask("GET", f"/oidc/login/url?{query}&state={verifier}&code_challenge={challenge(verifier)}").body
         response = urlsplit(provider.approve(json.loads(link)["URL"], {"sub": "ann", "groups": [a.stack]})).query
         answer = Client(a.swarm, verifier).ask("m1", "POST", f"/oidc/login?{query}&{response}&rule={b.stack}")
@@ -367,7 +367,7 @@ def person_of(b):
     with Provider(listener, OperatorCa(b.swarm.base / f"provider{next(NUMBERS)}")) as provider:
         b.swarm.ask("m1", "PUT", f"/oidc/rules/people-{b.stack}", provider.rule(Stacks=[b.scope]))
         verifier = "v" * 43
-        query = urlencode({"issuer": provider.url, "redirect_uri": "http://127.0.0.1:8250/callback"})
+        query = urlencode({"issuer": provider.url, "redirect_uri": "http://127.0.0.1:8250/callback/m1"})
         link = b.ask("GET", f"/oidc/login/url?{query}&state={verifier}&code_challenge={challenge(verifier)}").body
         response = urlsplit(provider.approve(json.loads(link)["URL"], {**ANN, "email": address})).query
         issued = Client(b.swarm, verifier).ask("m1", "POST", f"/oidc/login?{query}&{response}")

@@ -12,7 +12,8 @@ from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 from oidclib import DISCOVERY, Handler, Issuer, encode
 
 CLIENT, SECRET = "shoal", "s3cret:/+ %of-the-client"
-REDIRECT = "http://127.0.0.1:8250/callback"
+CALLBACK = "http://127.0.0.1:8250/callback"
+REDIRECT = f"{CALLBACK}/127.0.0.1"
 ANN = {"sub": "ann-1", "email": "ann@example.com", "email_verified": True, "groups": ["staff", "shop"]}
 
 
@@ -70,9 +71,9 @@ class Provider(Issuer):
         self.codes[code], self.userinfo[code] = (key or self.key).sign(claims), userinfo or person
         return f"{request['redirect_uri']}?{urlencode({'code': code, 'state': request['state'], 'iss': self.url})}"
 
-    def login_path(self, get, verifier):
+    def login_path(self, get, verifier, redirect=REDIRECT):
         """Returns the path that finishes a sign-in. `get` returns the body of a manager's response to a path."""
-        query = {"issuer": self.url, "redirect_uri": REDIRECT}
+        query = {"issuer": self.url, "redirect_uri": redirect}
         link = get("/oidc/login/url?" + urlencode({**query, "state": "s" * 43, "code_challenge": challenge(verifier)}))
         code = dict(parse_qsl(urlsplit(self.approve(json.loads(link)["URL"])).query))["code"]
         return "/oidc/login?" + urlencode({**query, "code": code})

@@ -32,9 +32,8 @@ def provider(manager, tmp_path):
     with network_of(manager.host.pid):
         listener = socket.create_server(("127.0.0.1", next(PORTS)))
     with Provider(listener, accesslib.OperatorCa(tmp_path / "provider")) as made:
-        warning, = oidc_set(manager, "shop", "--issuer", made.url, "--issuer-ca", made.ca.pem, "--client-id", CLIENT,
-                            *SHOP, secret=SECRET).splitlines()
-        assert "--callback" in warning
+        assert oidc_set(manager, "shop", "--issuer", made.url, "--issuer-ca", made.ca.pem, "--client-id", CLIENT,
+                        *SHOP, secret=SECRET) == ""
         yield made
     for rule in manager.local("GET", "/oidc/rules").json:
         manager.local("DELETE", f"/oidc/rules/{rule['ID']}")
@@ -99,14 +98,12 @@ def test_settings_are_recorded_and_can_be_cleared(manager, provider):
     oidc_set(manager, "ops", "--issuer", provider.url, "--claim", "sub=1", "--role", "admin")
     shown = spec(manager, "ops")
     assert [shown[key] for key in ("Scopes", "Callbacks", "TrustEmail")] == [["groups"], [callback], True]
-    link = manager.remote().request("GET", f"/oidc/login/url?issuer={provider.url}&redirect_uri={callback}"
+    link = manager.remote().request("GET", f"/oidc/login/url?issuer={provider.url}&redirect_uri={callback}/a.test"
                                     f"&state={VERIFIER}&code_challenge={VERIFIER}").json["URL"]
     assert dict(parse_qsl(urlsplit(link).query))["scope"] == "openid groups"
     assert "such as shop" in oidc_set(manager, "ops", "--clear", "scope", "--clear", "callback", "--clear", "keys-url",
                                       "--trust-email=false")
     assert spec(manager) == before
-    assert "--callback" not in oidc_set(manager, "shop", "--callback", f"{callback}/swarm.test")
-    assert "--callback" in oidc_set(manager, "shop", "--clear", "callback")
     for args, reason in [(["shop", "--clear", "client-id"], "invalid argument"), (["absent"], "needs --issuer"),
                          (["shop", "--clear", "scope", "--scope", "a"], "cannot be used with"),
                          (["shop", "--claim", "groups=a"], "needs --role"),

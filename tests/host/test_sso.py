@@ -18,7 +18,7 @@ import pytest
 from enginelib import BUILD
 from netnslib import network_of
 from oidclib import DISCOVERY, Key
-from ssolib import ANN, CLIENT, REDIRECT, SECRET, Provider, challenge, cli_login
+from ssolib import ANN, CALLBACK, CLIENT, REDIRECT, SECRET, Provider, challenge, cli_login
 from waiting import assert_stays, wait_for
 
 pytestmark = needs.ENGINE
@@ -380,23 +380,24 @@ def test_a_failure_of_userinfo_matters_only_to_the_rules_that_need_it(manager, s
 @slow
 def test_the_cli_takes_a_code_only_at_the_callback_of_the_host_that_it_has_verified(manager, start):
     user = manager.remote()
-    own, other = f"{REDIRECT}/{user.address}", f"{REDIRECT}/other.example.com"
-    provider = start(Callbacks=[other, own])
+    own, other = f"{CALLBACK}/{user.address}", f"{CALLBACK}/other.example.com"
+    provider = start()
     with cli_login([*user.enter, SHOAL], user.env()) as (process, link):
         address = provider.approve(link)
         assert address.startswith(own + "?")
-        assert [browse(manager, address.replace(own, uri)) for uri in (other, REDIRECT, own + "/")] == [400] * 3
+        assert [browse(manager, address.replace(own, uri)) for uri in (other, CALLBACK, own + "/")] == [400] * 3
         out, errors = process.communicate(f"{address.replace(own, other)}\n{address.removeprefix('http://')}\n", 60)
     assert out.startswith("Signed in") and errors.count("not the address") == 1, errors
-    assert_refused(user.request("GET", url_path(provider)), 400, "upgrade the shoal command")
-    assert_refused(finish(manager, "v" * 43, {"issuer": provider.url, "redirect_uri": REDIRECT, "code": "c"}), 400,
-                   "not one of the provider's callbacks")
+    assert_refused(user.request("GET", url_path(provider, redirect_uri=CALLBACK)), 400, "upgrade the shoal command")
+    assert_refused(finish(manager, *begin(manager, provider), redirect_uri=CALLBACK), 400, "another swarm could")
     set_rule(manager, "shop", provider.rule(Callbacks=[other]))
+    assert_refused(finish(manager, "v" * 43, {"issuer": provider.url, "redirect_uri": own, "code": "c"}), 400,
+                   "not one of the provider's callbacks")
     assert "registered for other.example.com" in user.run(SHOAL, "login", "--sso").stderr
-    set_rule(manager, "shop", provider.rule(Callbacks=[other, REDIRECT]))
+    set_rule(manager, "shop", provider.rule(Callbacks=[other, CALLBACK]))
     with cli_login([*user.enter, SHOAL], user.env()) as (process, link):
         address = provider.approve(link)
-        assert [browse(manager, address.replace(REDIRECT, uri)) for uri in (other, REDIRECT)] == [400, 200]
+        assert [browse(manager, address.replace(own, uri)) for uri in (other, CALLBACK, own)] == [400, 400, 200]
         assert process.wait(60) == 0
 
 

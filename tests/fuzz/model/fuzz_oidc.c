@@ -54,6 +54,7 @@ static void assert_displayable(const char *text)
 static void callbacks_try(const json_t *document)
 {
 	CLEANUP(strs_done) struct strs list = {0};
+	auto_free char *text = NULL;
 	struct oidc_callback chosen;
 	const json_t *item;
 	size_t i;
@@ -62,13 +63,15 @@ static void callbacks_try(const json_t *document)
 		strs_add(&list, str_or_empty(json_string_value(item)));
 	(void)oidc_scopes_check(&list, NULL);
 	(void)oidc_redirect_check(&list, jwt_text(document, "redirect_uri"), NULL);
-	if (oidc_callback_choose(&list, "a.test:2376", &chosen, NULL) == 0)
-		assert(strcmp(chosen.path, "/callback") == 0 ||
-		       strcmp(chosen.path, "/callback/a.test") == 0 ||
-		       strcmp(chosen.path, "/callback/a.test:2376") == 0);
+	if (oidc_callback_choose(&list, "a.test:2376", &text, NULL) == 0)
+		assert(oidc_callback_parse(text, &chosen) &&
+		       (strcmp(chosen.path, "/callback/a.test") == 0 ||
+			strcmp(chosen.path, "/callback/a.test:2376") == 0));
 	if (oidc_callbacks_check(&list, NULL) == 0)
 		STRS_EACH (uri, &list)
-			assert(oidc_redirect_check(&list, uri, NULL) == 0);
+			assert(oidc_callback_parse(uri, &chosen) &&
+			       (oidc_redirect_check(&list, uri, NULL) == 0) ==
+				       (chosen.swarm != NULL));
 }
 
 static void review_try(const struct oidc_rule_spec *rule, const json_t *document)

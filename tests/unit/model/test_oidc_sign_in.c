@@ -134,16 +134,23 @@ static void google_is_asked_to_select_an_account(void **state)
 
 static const char *path_chosen(const struct strs *callbacks, const char *address)
 {
-	struct oidc_callback chosen;
+	static char path[LIMIT_OIDC_TEXT];
+	auto_free char *uri = NULL;
 
-	return oidc_callback_choose(callbacks, address, &chosen, NULL) == 0 ? chosen.path : "";
+	if (oidc_callback_choose(callbacks, address, &uri, NULL) < 0)
+		return "";
+	assert_int_equal(oidc_redirect_check(callbacks, uri, NULL), 0);
+	(void)snprintf(path, sizeof path, "%s", strstr(uri, "/callback"));
+	return path;
 }
 
 static void a_bound_callback_is_chosen_only_for_its_host(void **state)
 {
 	CLEANUP(strs_done) struct strs list = {0};
 
-	assert_string_equal(path_chosen(&list, "a.test:2376"), "/callback");
+	assert_string_equal(path_chosen(&list, "A.test:2376"), "/callback/a.test");
+	assert_string_equal(path_chosen(&list, "[fd00::1]:2376"), "/callback/ipv6_fd00__1");
+	assert_int_equal(oidc_redirect_check(&list, CALLBACK, NULL), -EINVAL);
 	strs_add(&list, CALLBACK "/a.test");
 	strs_add(&list, CALLBACK "/b.test:443");
 	assert_string_equal(path_chosen(&list, "A.test:2376"), "/callback/a.test");
@@ -154,7 +161,8 @@ static void a_bound_callback_is_chosen_only_for_its_host(void **state)
 	strs_add(&list, CALLBACK);
 	strs_add(&list, CALLBACK "/c.test");
 	assert_string_equal(path_chosen(&list, "c.test:2376"), "/callback/c.test");
-	assert_string_equal(path_chosen(&list, "d.test:2376"), "/callback");
+	assert_string_equal(path_chosen(&list, "d.test:2376"), "/callback/d.test");
+	assert_int_equal(oidc_redirect_check(&list, CALLBACK, NULL), -EINVAL);
 }
 
 static void malformed_callbacks_are_refused(void **state)
