@@ -226,6 +226,38 @@ static void a_stopped_service_is_updated_once_it_runs_again(void **state)
 	assert_build(2);
 }
 
+static void tokens_unconfirmed_set(bool unconfirmed)
+{
+	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
+
+	str_set(&cluster->spec.name, "default"); /* for store_cluster() */
+	cluster->tokens_unconfirmed = unconfirmed;
+	controllers_update(c, cluster);
+}
+
+static void an_update_with_a_restored_token_waits_for_its_confirmation(void **state)
+{
+	struct access_token *t = object_new(KIND_TOKEN, "ci", 1);
+	struct changes batch;
+	struct service *s;
+
+	web_start(UPDATES, "");
+	t->spec = (struct access_token_spec){.name = xstrdup("ci"), .role = ACCESS_ADMIN};
+	t->restored = true;
+	changes_init(&batch);
+	changes_create(&batch, &t->o);
+	controllers_apply(c, &batch);
+	s = object_clone(&web()->o);
+	str_set(&s->follow->owner->token, "ci");
+	controllers_update(c, s);
+	tokens_unconfirmed_set(true);
+	push(2);
+	assert_build(1);
+	tokens_unconfirmed_set(false);
+	push(2);
+	assert_build(2);
+}
+
 static void a_new_digest_replaces_a_paused_update(void **state)
 {
 	web_start(UPDATES, "");
@@ -543,6 +575,7 @@ int main(void)
 		CASE(a_bare_name_follows_latest_and_its_rollback_stays),
 		CASE(a_loaded_image_is_not_replaced_by_the_registry),
 		CASE(a_stopped_service_is_updated_once_it_runs_again),
+		CASE(an_update_with_a_restored_token_waits_for_its_confirmation),
 		CASE(a_new_digest_replaces_a_paused_update),
 		CASE(a_paused_update_never_returns_to_the_last_good_digest),
 		CASE(a_task_that_may_be_converting_its_volume_is_not_replaced),
