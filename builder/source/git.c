@@ -246,7 +246,8 @@ static int checkout_latest(struct checkout *c, const char *checksum, const char 
 int git_fetch(const struct build_job *job, struct build_vertex *v, const char *url,
 	      const char *checksum, bool keep_git_dir, struct source_tree **ret, struct err *e)
 {
-	struct checkout c = {.url.keep_git_dir = keep_git_dir, .git.agent_dir = -1};
+	struct checkout c = {
+		.url.keep_git_dir = keep_git_dir, .git.agent_dir = -1, .git.known_hosts = -1};
 	auto_free char *shown = url_redact(url);
 	int rc = git_url_parse(url, &c.url, e);
 

@@ -19,6 +19,7 @@
 #include "base/limits/build/run.h"
 #include "base/limits/build/source.h"
 #include "base/spawn.h"
+#include "base/str.h"
 #include "base/text/base64.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/registry/policy/proxy.h"
@@ -26,16 +27,21 @@
 #define LINE_MAX_BYTES 4096
 #define DISK_CHECK_MS 50
 
-/* The host's own keys are not used. A host key is verified if /etc/ssh/ssh_known_hosts has one. */
-#define SSH_COMMAND                                                                               \
-	"ssh -F /dev/null -o BatchMode=yes -o IdentityFile=none -o UserKnownHostsFile=/dev/null " \
-	"-o StrictHostKeyChecking=accept-new -o LogLevel=ERROR"
+/*
+ * The host's own keys are not used. A server's key must be in /etc/ssh/ssh_known_hosts, or in the
+ * file whose path is appended to this command.
+ */
+#define SSH_COMMAND                                                                            \
+	"ssh -F /dev/null -o BatchMode=yes -o IdentityFile=none -o StrictHostKeyChecking=yes " \
+	"-o CheckHostIP=no -o UpdateHostKeys=no -o LogLevel=ERROR -o UserKnownHostsFile="
+#define SSH_HOST_KEY_REFUSED "Host key verification failed"
+#define KNOWN_HOSTS_SECRET "GIT_KNOWN_HOSTS"
 
 static const char *const fixed_env[] = {
 	"HOME=/dev/null",        "LC_ALL=C",
 	"GIT_CONFIG_NOSYSTEM=1", "GIT_ATTR_NOSYSTEM=1",
 	"GIT_TERMINAL_PROMPT=0", "GIT_ALLOW_PROTOCOL=http:https:git:ssh",
-	"GIT_SSH_VARIANT=ssh",   ("GIT_SSH_COMMAND=" SSH_COMMAND),
+	"GIT_SSH_VARIANT=ssh",
 };
 
 static const char *const fixed_config[][2] = {
@@ -170,13 +176,37 @@ static int agent_set(struct git_command *g, struct err *e)
 	return 0;
 }
 
+/* Sets the ssh command, with the client's known hosts in a memory file. */
+static int ssh_command_set(struct git_command *g, struct err *e)
+{
+	const struct build_client *c = g->job->client;
+	struct bytes hosts = {0};
+	int rc = c->ops->secret ? c->ops->secret(c, KNOWN_HOSTS_SECRET, g->job->cancel, &hosts, e)
+				: 0;
+
+	if (rc < 0 && rc != -ENOENT)
+		return rc;
+	g->known_hosts = spawn_input(hosts.n ? (const char *)hosts.p : "", hosts.n);
+	secret_free(hosts.p, hosts.n);
+	if (g->known_hosts < 0)
+		return err_code(e, g->known_hosts, "cannot store the known SSH hosts");
+	*LIST_ADD(&g->env) = xasprintf("GIT_SSH_COMMAND=" SSH_COMMAND "/proc/%d/fd/%d",
+				       (int)getpid(), g->known_hosts);
+	return 0;
+}
+
 int git_command_init(struct git_command *g, const struct build_job *job, struct build_vertex *v,
 		     const struct git_url *url, struct err *e)
 {
 	int rc;
 
-	*g = (struct git_command){
-		job, v, LIMIT_DOWNLOAD_STALL_S, spawn_find("git"), .agent_dir = -1, .disk = -1};
+	*g = (struct git_command){job,
+				  v,
+				  LIMIT_DOWNLOAD_STALL_S,
+				  spawn_find("git"),
+				  .agent_dir = -1,
+				  .known_hosts = -1,
+				  .disk = -1};
 	if (!g->program)
 		return err_set(
 			e, -ENOSYS,
@@ -190,6 +220,8 @@ int git_command_init(struct git_command *g, const struct build_job *job, struct 
 	rc = config_set(g, url, e);
 	if (rc == 0)
 		rc = agent_set(g, e);
+	if (rc == 0)
+		rc = ssh_command_set(g, e);
 	*LIST_ADD(&g->env) = NULL;
 	return rc;
 }
@@ -202,6 +234,7 @@ void git_command_done(struct git_command *g)
 	strs_done(&g->env);
 	ssh_socket_close(g->agent);
 	fd_close_at(&g->agent_dir);
+	fd_close_at(&g->known_hosts);
 	free(g->program);
 }
 
@@ -216,6 +249,7 @@ struct process {
 	struct buf line;
 	bool returned;      /* `line` has ended in a carriage return */
 	struct buf failure; /* the first line that reports one */
+	bool host_key_refused;
 };
 
 static int guard_spawn(struct process *p)
@@ -297,6 +331,7 @@ static void line_end(struct process *p)
 
 	if (!p->failure.len && (!strncmp(text, "fatal: ", 7) || !strncmp(text, "error: ", 7)))
 		(void)buf_adds(&p->failure, text + 7);
+	p->host_key_refused |= str_has_prefix(text, SSH_HOST_KEY_REFUSED);
 	progress_log(p->g->job->progress, p->g->vertex, BUILD_STDERR, line, strlen(line));
 	buf_reset(&p->line);
 }
@@ -365,6 +400,12 @@ static int process_wait(struct process *p, const char *command, struct err *e)
 		rc = cancel_check(cancel, e);
 	if (rc < 0 || status == 0)
 		return rc;
+	if (p->host_key_refused)
+		return err_set(
+			e, -EKEYREJECTED,
+			"the server's SSH host key is unknown or has changed; verify it, add it to "
+			"~/.ssh/known_hosts, and build with --ssh default --secret "
+			"id=" KNOWN_HOSTS_SECRET ",src=$HOME/.ssh/known_hosts");
 	return err_set(e, -EREMOTEIO, "git %s failed: %s", command,
 		       p->failure.len ? p->failure.p : "see its output");
 }

@@ -18,6 +18,7 @@ struct git_command {
 	struct strs env;
 	struct ssh_socket *agent;
 	int agent_dir;
+	int known_hosts; /* a memory file with the client's known SSH hosts */
 	int disk; /* borrowed; git is killed if this file system runs out of space. May be -1 */
 };
 
@@ -28,7 +29,8 @@ void git_command_done(struct git_command *g);
 
 /*
  * Runs git in `dir` with NULL-terminated arguments. Appends its standard output to `ret` unless
- * that is NULL. Returns -EREMOTEIO and git's error message if it fails.
+ * that is NULL. Returns -EREMOTEIO and git's error message if it fails, or -EKEYREJECTED if
+ * ssh has refused the server's host key.
  */
 int git_command_run(struct git_command *g, const char *dir, const char *const *args,
 		    struct buf *ret, struct err *e);

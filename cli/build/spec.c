@@ -172,6 +172,23 @@ int build_spec_secret(struct build_spec *s, const char *text, struct err *e)
 	return rc < 0 ? err_wrap(e, "invalid secret") : 0;
 }
 
+/*
+ * Offers the user's known SSH hosts, unless --secret names others. A file that cannot be read is
+ * left out, because most builds do not need it, and the daemon then refuses the unknown server.
+ */
+static int known_hosts_offer(struct build_spec *s, struct err *e)
+{
+	static const char id[] = "GIT_KNOWN_HOSTS";
+	const char *home = getenv("HOME");
+	auto_free char *path = xasprintf("%s/.ssh/known_hosts", str_or_empty(home));
+	auto_buf hosts = BUF_INIT(LIMIT_CLIENT_SECRET);
+
+	if (!str_is_set(home) || MAP_GET(&s->secrets, id) ||
+	    file_read_at(AT_FDCWD, path, &hosts) < 0)
+		return 0;
+	return build_spec_secret_put(s, id, hosts.p, hosts.len, e);
+}
+
 int build_spec_ssh(struct build_spec *s, const char *text, struct err *e)
 {
 	size_t n = strcspn(text, "=");
@@ -192,7 +209,7 @@ int build_spec_ssh(struct build_spec *s, const char *text, struct err *e)
 			       "are not supported; add the key to an agent with ssh-add",
 			       id, path);
 	strmap_set(&s->agents, n ? id : "default", path);
-	return 0;
+	return known_hosts_offer(s, e);
 }
 
 /* ---- Remote caches ---- */

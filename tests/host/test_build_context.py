@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import tarfile
 import threading
+import types
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -23,6 +24,7 @@ import sanitizers
 from apilib import Dockerd
 from buildlib import CLIENTS, build, cached_steps, command, image_files, inspect, start, write_tree
 from enginelib import IMAGE
+from gitlib import SshServer, ssh_key
 from registrylib import Host, host_in_memory, listen_in
 from waiting import wait_for
 
@@ -555,30 +557,33 @@ def test_git_login(daemon, tmp_path, web):
 
 
 @needs_git
-@pytest.mark.peers
-@pytest.mark.skipif(not os.path.exists("/usr/sbin/sshd"), reason="needs openssh-server")
-@pytest.mark.parametrize("client", ["shoal", "buildx"])
-def test_git_over_ssh(daemon, tmp_path, client):
+@pytest.mark.parametrize("client", ["shoal", pytest.param("buildx", marks=pytest.mark.peers)])
+def test_git_over_ssh_needs_a_known_host_key(daemon, tmp_path, client):
     commit(tmp_path / "r.git", {"f": client})
-    for key in ("host", "user"):
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / key], check=True, timeout=60)
-    write_tree(tmp_path, {"config": f"ListenAddress 127.0.0.1:2222\nHostKey {tmp_path}/host\nStrictModes no\n"
-                                    f"AuthorizedKeysFile {tmp_path}/user.pub\nPidFile none\nUsePAM yes\n"
-                                    f"ForceCommand git upload-pack {tmp_path}/r.git\n"})
-    server = ["nsenter", f"--net=/proc/{daemon.host.pid}/ns/net", "unshare", "--mount", "sh", "-c",
-              f"mount -t tmpfs none /run && mkdir /run/sshd && exec /usr/sbin/sshd -D -e -f {tmp_path}/config"]
-    env = {"SSH_AUTH_SOCK": str(tmp_path / "agent")}
-    with (subprocess.Popen(server, stderr=subprocess.PIPE) as sshd,
+    repository = types.SimpleNamespace(path=tmp_path / "r.git")
+    env = {"SSH_AUTH_SOCK": str(tmp_path / "agent"), "HOME": str(tmp_path / "home")}
+    with (SshServer(repository, f"/proc/{daemon.host.pid}/ns/net", "127.0.0.1") as server,
           subprocess.Popen(["ssh-agent", "-D", "-a", tmp_path / "agent"], stdout=subprocess.DEVNULL) as agent):
         try:
-            assert b"listening" in sshd.stderr.readline()
             wait_for("the agent has the key", lambda: subprocess.run(
-                ["ssh-add", "-q", tmp_path / "user"], env=env, check=False, timeout=60).returncode == 0)
-            context = add(tmp_path, "ssh://root@127.0.0.1:2222/r.git")
-            assert "Permission denied" in build(daemon, context, client=client, fails=True)
-            assert contents(daemon, context, "--ssh", "default", client=client, env=env) == {"f": client}
+                ["ssh-add", "-q", server.directory / "user"], env=env, check=False, timeout=60).returncode == 0)
+            context = add(tmp_path, server.url)
+            write_tree(tmp_path, {"right": server.known_hosts,
+                                  "wrong": f"[127.0.0.1]:2222 {ssh_key(tmp_path / 'other')[1]}"})
+            right, wrong = (f"--secret=id=GIT_KNOWN_HOSTS,src={tmp_path}/{name}" for name in ("right", "wrong"))
+
+            def refusal(*flags):
+                return build(daemon, context, *flags, client=client, env=env, fails=True)
+
+            assert "host key is unknown or has changed" in refusal("--ssh=default")
+            assert "host key is unknown or has changed" in refusal("--ssh=default", wrong)
+            assert "Permission denied" in refusal(right)
+            assert contents(daemon, context, "--ssh=default", right, client=client, env=env) == {"f": client}
+            if client == "shoal":
+                write_tree(tmp_path, {"home/.ssh/known_hosts": server.known_hosts})
+                assert contents(daemon, context, "--ssh=default", env=env) == {"f": client}
+                assert "host key is unknown or has changed" in refusal("--ssh=default", wrong)
         finally:
-            sshd.kill()
             agent.kill()
 
 
