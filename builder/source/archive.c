@@ -79,7 +79,7 @@ static int extraction_on_member(void *arg, const struct unpack_report *r, struct
 		return 0;
 	return err_set(e, -EMSGSIZE,
 		       "there are more than %d files, or their list is larger than %u bytes; "
-		       "exclude some in .dockerignore",
+		       "leave some out of the archive",
 		       LIMIT_SYNC_FILES, LIMIT_SYNC_LIST);
 }
 

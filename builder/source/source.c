@@ -133,8 +133,8 @@ static int dockerfile_read(struct build_sources *s, const struct source_tree *t,
 	dockerfile_set(s, &text);
 	(void)tar_path_clean(found, &clean);
 	s->dockerfile_path = buf_take(&clean);
-	/* BuildKit applies no ignore file to a remote context. */
-	if (classic || s->job->request->context)
+	/* BuildKit applies no ignore file to a repository. */
+	if (classic || git_url_is_context(str_or_empty(s->job->request->context)))
 		return 0;
 	rc = ignore_read(t, names.v[1], &s->ignore, e);
 	s->has_ignore = rc > 0;
@@ -215,14 +215,27 @@ static int remote_unshare(struct build_sources *s, struct err *e)
 	return files_copy_dir(&checkout->tree, "/", s->remote->tree.root, s->job->cancel, e);
 }
 
+/* Removes an archive's ignored files, so that it gives the same context as a directory. */
+static int archive_filter(struct build_sources *s, struct err *e)
+{
+	auto_path_patterns *patterns = NULL;
+	int rc = s->has_ignore ? 1 : ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
+
+	if (rc <= 0)
+		return rc;
+	rc = path_patterns_new(&s->ignore, &patterns, e);
+	return rc < 0 ? rc : source_tree_filter(s->remote, patterns, s->job->cancel, e);
+}
+
 /*
- * Removes the ignore file and the Dockerfile if they are ignored. A classic client leaves out the
- * other ignored files itself, but has to send these two. Like dockerd, this removes nothing else.
+ * Removes the ignore file and the Dockerfile from the checkout of a classic build, if they are
+ * ignored. Like dockerd, this removes nothing else.
  */
-static int remote_prune(struct build_sources *s, bool shared, struct err *e)
+static int checkout_prune(struct build_sources *s, struct err *e)
 {
 	const char *const names[] = {IGNORE_FILE, s->dockerfile_path};
 	auto_path_patterns *patterns = NULL;
+	bool shared = true;
 	int rc = ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
 
 	if (rc <= 0)
@@ -296,8 +309,12 @@ static int remote_load(struct build_sources *s, struct err *e)
 		s->dockerfile.vertex = v;
 	if (rc == 0 && !s->dockerfile.text)
 		rc = dockerfile_read(s, s->remote, e);
-	if (rc == 0)
-		rc = s->job->request->classic ? remote_prune(s, git, e) : policy_check(s, v, e);
+	if (rc == 0 && !s->job->request->classic)
+		rc = policy_check(s, v, e);
+	if (rc == 0 && !git)
+		rc = archive_filter(s, e);
+	else if (rc == 0 && s->job->request->classic)
+		rc = checkout_prune(s, e);
 	return progress_end(s->job->progress, v, rc, e);
 }
 

@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/fs/below.h"
 #include "base/id.h"
+#include "base/limits/build/source.h"
 #include "base/tar/tar_pack.h"
 #include "runtime/container/root/path.h"
 #include "runtime/image/format/digest.h"
@@ -110,4 +112,47 @@ int source_tree_unlink(const struct source_tree *t, const char *path, struct err
 		return err_sys(e, "cannot remove %.300s", path);
 	(void)futimens(dir, (const struct timespec[]){st.st_atim, st.st_mtim});
 	return 0;
+}
+
+/* Filters the directory `name` of `parent`, whose path is `path`. Skips any other kind of file. */
+static int dir_filter(int parent, const char *name, const char *path, unsigned depth,
+		      const struct path_patterns *ignored, struct cancel *cancel, struct err *e)
+{
+	auto_close int dir = open_below_mounts(parent, name, O_RDONLY | O_DIRECTORY);
+	auto_dir_names names = {0};
+	int rc = dir < 0 ? dir : dir_names_read(dir, LIMIT_SYNC_LIST, &names);
+	struct stat st;
+
+	if (rc == -ENOTDIR || rc == -ELOOP)
+		return 0;
+	if (rc < 0 || fstat(dir, &st) < 0)
+		return err_code(e, rc < 0 ? rc : -errno, "cannot read directory %.300s", path);
+	if (depth > LIMIT_SYNC_DEPTH)
+		return err_set(e, -ENAMETOOLONG, "%.300s is more than %d directories deep", path,
+			       LIMIT_SYNC_DEPTH);
+	rc = cancel_check(cancel, e);
+	for (size_t i = 0; rc == 0 && i < names.n; i++) {
+		const char *entry = names.v[i];
+		auto_free char *below = xasprintf("%s%s%s", path, depth ? "/" : "", entry);
+		bool matches = path_patterns_match(ignored, below);
+
+		if (!path_patterns_vary_below(ignored, below)) {
+			rc = matches ? dir_remove(dir, entry, e) : 0;
+			continue;
+		}
+		rc = dir_filter(dir, entry, below, depth + 1, ignored, cancel, e);
+		/* An ignored directory stays if an exception has kept something in it. */
+		if (rc == 0 && matches && unlinkat(dir, entry, 0) < 0 &&
+		    (errno != EISDIR || unlinkat(dir, entry, AT_REMOVEDIR) < 0) &&
+		    errno != ENOTEMPTY)
+			rc = err_sys(e, "cannot remove %.300s", below);
+	}
+	(void)futimens(dir, (const struct timespec[]){st.st_atim, st.st_mtim});
+	return rc;
+}
+
+int source_tree_filter(const struct source_tree *t, const struct path_patterns *ignored,
+		       struct cancel *cancel, struct err *e)
+{
+	return dir_filter(t->tree.root, ".", "", 0, ignored, cancel, e);
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/filesync/filesync_index.h"
+#include "base/path/path_pattern.h"
 #include "builder/common/job.h"
 
 #define SOURCE_FILES "files"
@@ -38,3 +39,6 @@ void source_tree_version(struct source_tree *t, const void *p, size_t n);
 int source_tree_read(const struct source_tree *t, const char *path, struct buf *ret, struct err *e);
 /* Removes a file or a link, and keeps the time of its directory. The tree must not be shared. */
 int source_tree_unlink(const struct source_tree *t, const char *path, struct err *e);
+/* Removes all that `ignored` matches, and follows no link. The tree must not be shared. */
+int source_tree_filter(const struct source_tree *t, const struct path_patterns *ignored,
+		       struct cancel *cancel, struct err *e);

@@ -271,16 +271,29 @@ def test_archive(daemon, compression):
     assert members["keep"].pax_headers["content"] == compression.encode()
 
 
-@pytest.mark.parametrize("engine, client", [
-    ("daemon", "shoal"), pytest.param("dockerd", "buildx", marks=pytest.mark.peers)])
-def test_ignore_files_do_not_filter_an_archive(request, engine, client):
-    files = {"Dockerfile": COPY_ALL, ".dockerignore": "*", "Dockerfile.dockerignore": "*", "f": ""}
-    assert contents(request.getfixturevalue(engine), "-", client=client, data=archive(files)) == files
+@pytest.mark.parametrize("source", ["upload", "download", "classic"])
+def test_an_archive_is_filtered_like_a_directory(daemon, web, source):
+    kept = {"app": "", "d/b": "", "docs/keep": "", "real/secret": ""}
+    web.files["/c.tar"] = data = archive({
+        **kept, "Dockerfile": COPY_ALL, ".env": "", "d/b.log": "", "docs/drop": "", "docs/sub/drop": "", "tmp/a/b": "",
+        "link": {"type": tarfile.SYMTYPE, "linkname": "real"},
+        ".dockerignore": "Dockerfile\n.*\n**/*.log\ndocs\n!docs/keep\ntmp\n!tmp/absent\nlink/secret"})
+    if source == "classic":
+        image = daemon.client().images.build(fileobj=io.BytesIO(data), custom_context=True)[0]
+        found = {path[2:] for path in image_files(daemon, image.id) if path.startswith("c/")}
+    else:
+        found = set((built(daemon, "-", data=data) if source == "upload" else built(daemon, f"{web.url}/c.tar"))[0])
+    assert found == {*kept, "d", "docs", "real", "link"}
 
 
-@pytest.mark.parametrize("source", ["upload", "download", pytest.param("git", marks=needs_git)])
+def test_the_dockerfiles_own_ignore_file_filters_an_archive(daemon):
+    files = {"Dockerfile": COPY_ALL, ".dockerignore": "a", "Dockerfile.dockerignore": "*\n!a", "a": "", "b": ""}
+    assert contents(daemon, "-", data=archive(files)) == {"a": ""}
+
+
+@needs_git
 @pytest.mark.parametrize("engine", ["daemon", pytest.param("dockerd", marks=pytest.mark.peers)])
-def test_classic_api_removes_only_its_own_files(request, tmp_path, engine, source):
+def test_classic_api_removes_only_its_own_files_from_a_repository(request, tmp_path, engine):
     daemon = request.getfixturevalue(engine)
     with serve(daemon, tmp_path) as web:
         for n, (option, name, ignore, removed) in enumerate([
@@ -290,16 +303,12 @@ def test_classic_api_removes_only_its_own_files(request, tmp_path, engine, sourc
             ("./d/Other", "d/Other", "d", {"d/Other"}),
         ]):
             files = {name: COPY_ALL, ".dockerignore": ignore, f"{name}.dockerignore": "*", "d/f": ""}
-            web.files["/c.tar"] = archive(files)
-            if source == "git":
-                commit(tmp_path / f"{n}.git", files)
-            context = {"upload": {"fileobj": io.BytesIO(archive(files)), "custom_context": True},
-                       "download": {"path": f"{web.url}/c.tar"}, "git": {"path": f"{web.url}/{n}.git#main"}}[source]
-            image = daemon.client().images.build(dockerfile=option, **context)[0]
+            commit(tmp_path / f"{n}.git", files)
+            image = daemon.client().images.build(dockerfile=option, path=f"{web.url}/{n}.git#main")[0]
             found = {path[2:] for path, member in image_files(daemon, image.id).items()
                      if path.startswith("c/") and member.isreg()}
             assert {path for path in found if not path.startswith(".git/")} == set(files) - removed
-            assert (".git/HEAD" in found) == (source == "git")
+            assert ".git/HEAD" in found
         web.shutdown()
 
 
