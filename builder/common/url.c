@@ -19,6 +19,14 @@ bool url_is_http(const char *url)
 	return has_prefix(url, "http://") || has_prefix(url, "https://");
 }
 
+/* Returns whether the text from `host` to `end` has a colon that no port number follows. */
+static bool port_is_invalid(const char *host, const char *end)
+{
+	const char *colon = *host == '[' ? NULL : memchr(host, ':', (size_t)(end - host));
+
+	return colon && (colon + 1 == end || colon + 1 + strspn(colon + 1, "0123456789") != end);
+}
+
 struct url_parts url_split(const char *url)
 {
 	const char *colon = url + strcspn(url, ":/?#"), *at;
@@ -29,9 +37,26 @@ struct url_parts url_split(const char *url)
 		p.path = p.user + strcspn(p.user, "/?#");
 		at = memrchr(p.user, '@', (size_t)(p.path - p.user));
 		p.host = at ? at + 1 : p.user;
+		/* What looks like a port is then the start of a password that lacks its encoding.
+		 */
+		if (port_is_invalid(p.host, p.path) && (at = strrchr(p.path, '@'))) {
+			p.host = at + 1;
+			p.path = p.host + strcspn(p.host, "/?#");
+		}
 	}
 	p.end = p.path + strcspn(p.path, "?#");
 	return p;
+}
+
+int url_login_check(const char *url, struct err *e)
+{
+	struct url_parts p = url_split(url);
+
+	if (p.user + strcspn(p.user, "/?#") >= p.host)
+		return 0;
+	return err_set(
+		e, -EINVAL,
+		"the password needs percent-encoding; write / as %%2F, ? as %%3F and # as %%23");
 }
 
 char *url_redact(const char *url)

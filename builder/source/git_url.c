@@ -96,6 +96,8 @@ int git_url_parse(const char *url, struct git_url *ret, struct err *e)
 	if (user >= 0 && !url_is_http(full) && memchr(p.user, ':', (size_t)user))
 		return err_set(e, -EINVAL,
 			       "only http and https take a password; use --ssh default");
+	if (url_login_check(full, e) < 0)
+		return -EINVAL;
 	if (!url_is_http(full)) {
 		ret->remote = xstrndup(full, (size_t)(p.end - full));
 		return suffix_parse(p.end, ret, e);

@@ -203,6 +203,8 @@ static int arguments_check(const char *url, const char *filename, struct err *e)
 {
 	if (!url_is_http(url))
 		return err_set(e, -EINVAL, "the scheme must be http or https");
+	if (url_login_check(url, e) < 0)
+		return -EINVAL;
 	if (strchr(filename, '/') || !*filename || !strcmp(filename, ".") ||
 	    !strcmp(filename, ".."))
 		return err_set(e, -EINVAL, "\"%.100s\" is not a valid file name", filename);
@@ -224,7 +226,7 @@ int http_fetch(const struct build_job *job, struct build_vertex *v, const char *
 		rc = source_tree_open(job, &options, &f.tree, e);
 	if (rc == 0)
 		rc = fetch_run(&f, url, e);
-	if (rc < 0) {
+	if (rc != 0) {
 		source_tree_free(f.tree);
 		return err_wrap(e, "cannot download %.200s", shown);
 	}

@@ -95,6 +95,9 @@ def test_a_failed_enable_changes_nothing(swarm, repository, tmp_path):
     assert "exceed" in refusal(password="x" * (LIMIT_REPOSITORY_ACCESS * 3 // 4))
     message = refusal("--repository", f"rest:http://user:hunter2@{node_address('m1')}:9/")
     assert "connection refused" in message and "hunter2" not in message
+    for password, reason in ("hunter2/x", "percent-encoding"), ("hunter2%2Fx", "connection refused"):
+        message = refusal("--repository", f"rest:http://user:{password}@{node_address('m1')}:9/")
+        assert reason in message and "hunter2" not in message
     assert (swarm.get("m1", "/backup"), repository.files("keys")) == (before, keys)
 
 

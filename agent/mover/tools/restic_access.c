@@ -5,6 +5,7 @@
 
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_report.h"
+#include "agent/mover/tools/restic_url.h"
 #include "agent/tool/tool.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
@@ -102,11 +103,20 @@ void restic_access_done(struct restic_access *a)
 	free(a->env.v);
 }
 
+/* Only new settings get the checks of URLs, because stored ones have opened their repository. */
 int engine_restic_check(const struct repository *r, struct err *e)
 {
+	static const char *const proxies[] = {"HTTP_PROXY", "HTTPS_PROXY", "http_proxy",
+					      "https_proxy", NULL};
 	CLEANUP(restic_access_done) struct restic_access a;
+	int rc = restic_access_init(&a, r, "", e);
 
-	return restic_access_init(&a, r, "", e);
+	if (rc == 0 && !a.path)
+		rc = restic_url_check(a.url, e);
+	for (size_t i = 0; rc == 0 && i < a.env.n; i++)
+		if (a.env.v[i] && variable_is_one_of(a.env.v[i], proxies))
+			rc = restic_proxy_check(strchr(a.env.v[i], '=') + 1, e);
+	return rc;
 }
 
 void restic_access_hide(const struct restic_access *a, char *line)

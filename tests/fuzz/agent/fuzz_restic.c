@@ -5,9 +5,11 @@
  * Runs in: `shoald`, as root
  * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
  * Covers: agent/mover/tools/restic_report.c model/swarm/restic_findings.c
+ * Covers: agent/mover/tools/restic_url.c
  */
 #include <assert.h>
 
+#include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_access.h"
 #include "agent/mover/tools/restic_report.h"
 #include "base/str.h"
@@ -61,6 +63,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		STRS_EACH (volume, &s->volumes)
 			assert(!strchr(volume, '/'));
 	}
+	(void)engine_restic_check(&r, NULL);
 	if (restic_access_init(&access, &r, "backup", NULL) == 0) {
 		restic_access_hide(&access, text);
 		assert(strlen(text) == len);

@@ -47,6 +47,70 @@ static void test_settings_that_run_programs_or_read_files_are_refused(void **sta
 		-EINVAL);
 }
 
+static int url_check(const char *url, const char *environment, struct err *e)
+{
+	return engine_restic_check(&(struct repository){.url = BYTES(url),
+							.environment = BYTES(environment),
+							.ssh_key = BYTES("key"),
+							.known_hosts = (char *)"host"},
+				   e);
+}
+
+static void test_a_url_whose_password_restic_would_print_is_refused(void **state)
+{
+	static const char *const cases[][3] = {
+		{"rest:http://ann:Secret/x@host/r/", "", "percent-encoding"},
+		{"rest:http://ann:Secret?x@host/", "", "percent-encoding"},
+		{"rest:http://ann:Secret#x@host/", "", "percent-encoding"},
+		{"rest:http://ann:12/Secret@host/", "", "percent-encoding"},
+		{"rest:http://ann:/Secret@host/", "", "percent-encoding"},
+		{"rest:http://ann:a@Secret/x@host/", "", "percent-encoding"},
+		{"rest:http://ann:Secret%zz@host/", "", "percent-encoding"},
+		{"rest:http://ann:Secret%@host/", "", "percent-encoding"},
+		{"rest:http://ann:Secret\"x@host/", "", "percent-encoding"},
+		{"rest:http://ann:Secret\xc3\xa4@host/", "", "percent-encoding"},
+		{"rest:http://ann:Secret", "", "not a number"},
+		{"rest:ann:Secret@host/", "", "lacks a scheme"},
+		{"rest:http:/ann:Secret@host/", "", "lacks a scheme"},
+		{"s3:https://id:Secret/x@host/bucket", "", "AWS_ACCESS_KEY_ID"},
+		{"s3:id:Secret@host/bucket", "", "AWS_ACCESS_KEY_ID"},
+		{"s3://id:Secret@host/bucket", "", "AWS_ACCESS_KEY_ID"},
+		{"sftp:ann:Secret@host:/r", "", "takes a key"},
+		{"sftp:ann:/Secret@host:/r", "", "takes a key"},
+		{"sftp://ann:Secret@host//r", "", "takes a key"},
+		{"/path", "HTTPS_PROXY=http://ann:Secret/x@proxy", "invalid proxy URL"},
+		{"/path", "GOGC=1\nhttp_proxy=ann:Secret#x@proxy:3128", "invalid proxy URL"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct err e = ERR_INIT;
+
+		assert_int_equal(url_check(cases[i][0], cases[i][1], &e), -EINVAL);
+		assert_non_null(strstr(e.msg, cases[i][2]));
+		assert_null(strstr(e.msg, "Secret"));
+	}
+}
+
+static void test_valid_urls_are_accepted(void **state)
+{
+	static const char *const urls[] = {"rest:https://a@b.example:p%2F+=@w@host:8000/a%40b/",
+					   "rest:http://[fd00::1]:8000/",
+					   "rest:http://ann:word@[fd00::1]",
+					   "rest:https://host/a@b/",
+					   "s3:host:9000/bucket",
+					   "s3:https://host/bucket/a@b",
+					   "sftp:ann@host:/volume1/@backup",
+					   "sftp:ann@domain@host:backup",
+					   "sftp://ann@[fd00::1]:2222//r",
+					   "/a:b@c"};
+	struct err e = ERR_INIT;
+
+	for (size_t i = 0; i < ARRAY_LEN(urls); i++)
+		assert_ok(url_check(urls[i],
+				    "HTTP_PROXY=\nhttps_proxy=a:b@proxy:3128\nNO_PROXY=::1", &e),
+			  &e);
+}
+
 static void test_credentials_are_hidden_in_messages(void **state)
 {
 	const struct repository r = {
@@ -89,6 +153,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_settings_that_run_programs_or_read_files_are_refused),
+		TEST(test_a_url_whose_password_restic_would_print_is_refused),
+		TEST(test_valid_urls_are_accepted),
 		TEST(test_credentials_are_hidden_in_messages),
 		TEST(test_the_list_has_only_valid_snapshots_and_the_oldest_first),
 	};

@@ -16,6 +16,10 @@ static void redacts_credentials(void **state)
 		{"http://host?mail=a@b", "http://host"},
 		{"ssh://git@host/r.git", "ssh://git@host/r.git"},
 		{"ssh://git:secret@host/r.git", "ssh://xxxxx@host/r.git"},
+		{"https://user:pa/ss@host/r.git", "https://xxxxx@host/r.git"},
+		{"https://user:/p?a#ss@host/r.git#v1", "https://xxxxx@host/r.git#v1"},
+		{"https://host:8443/a@b", "https://host:8443/a@b"},
+		{"https://[fd00::1]/a@b", "https://[fd00::1]/a@b"},
 		{"git@host:r.git#v1", "git@host:r.git#v1"},
 		{"", ""},
 	};
@@ -25,6 +29,16 @@ static void redacts_credentials(void **state)
 
 		assert_string_equal(shown, cases[i][1]);
 	}
+}
+
+static void refuses_a_password_that_lacks_its_encoding(void **state)
+{
+	CLEANUP(git_url_done) struct git_url url = {0};
+	struct err e = ERR_INIT;
+
+	assert_int_equal(git_url_parse("https://user:pa/ss@host/r.git", &url, &e), -EINVAL);
+	assert_non_null(strstr(e.msg, "percent-encoding"));
+	assert_int_equal(url_login_check("https://user:pa%2Fss@host:8443/a@b", NULL), 0);
 }
 
 static void names_files(void **state)
@@ -93,9 +107,8 @@ static void refuses_git_urls(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(redacts_credentials),
-		TEST(names_files),
-		TEST(parses_git_urls),
+		TEST(redacts_credentials), TEST(refuses_a_password_that_lacks_its_encoding),
+		TEST(names_files),         TEST(parses_git_urls),
 		TEST(refuses_git_urls),
 	};
 
