@@ -15,10 +15,12 @@
 #include "agent/container/logs/archive.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_images.h"
+#include "agent/container/spec/apparmor.h"
 #include "agent/container/state/container_compact.h"
 #include "agent/container/state/container_op.h"
 #include "agent/container/usage/container_usage.h"
 #include "agent/engine/engine_networks.h"
+#include "agent/engine/engine_probe.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/network/endpoint/network_stopped.h"
@@ -154,10 +156,26 @@ static void container_rebind_networks(struct engine *engine, struct container_en
 	}
 }
 
+static void profile_update_run(void *e)
+{
+	(void)apparmor_default_update(e);
+}
+
+static void profile_update_done(void *arg)
+{
+	auto_free struct err *e = arg;
+
+	if (e->code)
+		log_warn("containers keep the AppArmor profile that is loaded: %s", err_text(e));
+}
+
 void containers_restore(struct engine *engine)
 {
 	struct container scratch;
 
+	if (engine_host_features()->apparmor_parser)
+		engine_work(engine, profile_update_run, profile_update_done,
+			    xcalloc(1, sizeof(struct err)));
 	CONTAINERS_EACH (entry, engine) {
 		container_rebind_networks(engine, entry);
 		if (entry->c) {

@@ -1,5 +1,6 @@
 """AppArmor profiles. tests/vm/test_host_tests.py runs this file on a kernel with AppArmor."""
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -7,7 +8,8 @@ from pathlib import Path
 
 import needs
 import pytest
-from enginelib import IMAGE, docker_sdk
+from enginelib import IMAGE, Daemon, docker_sdk
+from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
@@ -45,6 +47,27 @@ def test_a_profile_that_is_not_loaded_is_refused(daemon):
     with pytest.raises(docker_sdk.errors.APIError) as caught:
         start(daemon, "true", SecurityOpt=["apparmor=missing"])
     assert ("missing is not loaded" if ENABLED else "apparmor=missing is not supported") in caught.value.explanation
+
+
+def test_each_start_replaces_a_loaded_default_profile(tmp_path):
+    """The daemon sees a mock of the kernel's files, and a parser that records its input."""
+    loaded, parser = tmp_path / "loaded", tmp_path / "apparmor_parser"
+    parser.write_text(f'#!/bin/sh\n(echo "$1"; cat) >{loaded}.new && mv {loaded}.new {loaded}\n')
+    parser.chmod(0o755)
+    mock = """mount -t tmpfs none /sys/module; mount -t tmpfs none /sys/kernel
+        mkdir -p /sys/module/apparmor/parameters /sys/kernel/security/apparmor
+        echo Y >/sys/module/apparmor/parameters/enabled
+        echo 'docker-default (enforce)' >/sys/kernel/security/apparmor/profiles
+        exec env -u container PATH="$0:$PATH" "$@" """
+    (tmp_path / "daemon.json").write_text("{}")
+    with contextlib.closing(Daemon(tmp_path)) as own:
+        own.wrapper = ["unshare", "--mount", "sh", "-ec", mock, tmp_path]
+        for _ in range(2):
+            own.start()
+            wait_for("the profile is loaded", loaded.exists)
+            assert {"--replace", "  deny network alg,", "  deny network vsock,"} <= set(loaded.read_text().splitlines())
+            own.stop()
+            loaded.rename(tmp_path / "profile")
 
 
 @with_apparmor

@@ -17,6 +17,8 @@
 
 #define APPARMOR_TEXT_MAX 8192
 
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* held while the profile is loaded */
+
 const char *apparmor_profile_of(const struct host_config *h)
 {
 	struct security security;
@@ -43,12 +45,15 @@ void apparmor_default_write(const char *daemon, struct buf *ret)
 		 "  capability,\n"
 		 "  file,\n"
 		 "  network,\n"
+		 "  # seccomp cannot refuse these families in socketcall(), which 32-bit x86 has.\n"
+		 "  deny network alg,\n"
+		 "  deny network vsock,\n"
 		 "  unix,\n"
 		 "  umount,\n"
 		 "  deny mount,\n"
 		 "  signal peer=" APPARMOR_DEFAULT ",\n"
 		 "  signal set=(exists),\n"
-		 "  signal (receive) peer={unconfined,runc,crun},\n"
+		 "  signal (receive) peer={unconfined,runc,crun,snap.docker.dockerd},\n"
 		 "  signal (receive) peer=\"%s\",\n"
 		 "  ptrace peer=" APPARMOR_DEFAULT ",\n"
 		 "  ptrace (readby,tracedby),\n"
@@ -117,9 +122,18 @@ static int apparmor_default_load(struct err *e)
 		       (int)strcspn(output, "\n"), output);
 }
 
+int apparmor_default_update(struct err *e)
+{
+	int rc;
+
+	pthread_mutex_lock(&lock);
+	rc = apparmor_is_loaded(APPARMOR_DEFAULT) ? apparmor_default_load(e) : 0;
+	pthread_mutex_unlock(&lock);
+	return rc;
+}
+
 int apparmor_ensure(const char *name, struct err *e)
 {
-	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 	int rc;
 
 	if (strcmp(name, APPARMOR_DEFAULT) != 0)
