@@ -13,7 +13,10 @@
 #include "cli/swarm/node.h"
 #include "cli/swarm/status.h"
 #include "cli/swarm/swarm_spec.h"
+#include "model/swarm/encryption.h"
 #include "model/value/labels.h"
+
+#define STALE_SAMPLES 2 /* usage samples that may still reflect the time before this command */
 
 /* The options that are passed on to `swarm join`. */
 static const char *const join_options[] = {"advertise-addr", "availability", "data-path-addr",
@@ -160,29 +163,89 @@ static int addition_check_ready(void *arg, struct err *e)
 	return 0;
 }
 
+static bool node_has_endpoint(const struct node *n)
+{
+	return n->description.tunnel && str_is_set(n->description.tunnel->addr);
+}
+
 /*
- * Waits for a result of the node's tunnel tests. A problem may be older than a repair that preceded
- * this command, until the nodes have had a whole period to test again.
+ * Returns whether the node may share a kind of tunnel with another. Unless the swarm encrypts
+ * everything, a node has an encrypted endpoint only while it is in an encrypted overlay, and the
+ * nodes that are only in such overlays take no part in plain tests.
+ */
+static bool addition_shares_tunnels(const struct addition *a, const struct node *n)
+{
+	const bool encrypts =
+		json_is_true(json_object_get(a->swarm, "Encrypted")) || node_has_endpoint(n);
+
+	LIST_EACH (other, &a->p.nodes.list)
+		if (other != n && other->status.state == NODE_READY &&
+		    (encrypts || !node_has_endpoint(other)))
+			return true;
+	return false;
+}
+
+/*
+ * Waits until the node's tunnel tests have passed or failed. A problem may be older than a repair
+ * that preceded this command, until the nodes have had a whole period to test again.
  */
 static int addition_check_tunnels(void *arg, struct err *e)
 {
 	struct addition *a = arg;
+	CLEANUP(strs_done) struct strs problems = {0};
 	auto_buf path = CALL_PATH;
 	json_auto_t *usage = NULL;
-	const char *id = addition_node(a)->o.id, *sample;
+	const struct node *n = addition_node(a);
+	const char *sample, *state;
 
-	path_add(&path, "/usage/nodes/%", id);
-	if (call_json(a->p.c, buf_text(&path), 0, &usage, e) < 0 && e->code == -ENOENT)
-		return 0; /* an older manager */
+	path_add(&path, "/usage/nodes/%", n->o.id);
+	(void)call_json(a->p.c, buf_text(&path), 0, &usage, e);
 	sample = view_text(usage, "Current.Time");
-	if (*sample && strcmp(sample, str_or_empty(a->sample)) != 0) {
+	state = view_text(usage, "Tunnels");
+	if (*sample && strcmp(sample, str_or_empty(a->sample)) != 0 &&
+	    node_problems_get(a->p.c, "tunnel-", n->o.id, &problems, e) == 0) {
 		str_set(&a->sample, sample);
 		a->samples++;
-		if (strcmp(view_text(usage, "Tunnels"), "pending") != 0 &&
-		    (a->samples > 2 || !tunnel_problem_exists(a->p.c, id)))
+		if (problems.n && a->samples > STALE_SAMPLES)
+			return err_set(e, -EHOSTUNREACH,
+				       "it has joined, but a tunnel test has failed: %s",
+				       problems.v[0]);
+		if (!problems.n && strcmp(state, "passed") == 0)
 			return 0;
+		if (strcmp(state, "untested") == 0 && a->samples > STALE_SAMPLES &&
+		    !addition_shares_tunnels(a, n)) {
+			provision_print(&a->p, "  It has no tunnel to test, because it shares no "
+					       "overlay network with another node");
+			return 0;
+		}
 	}
 	return err_set(e, -EINPROGRESS, "it is testing its tunnels to other nodes");
+}
+
+/* Fails unless the tests pass. If they cannot run, the node's warnings have the reason. */
+static int addition_test_tunnels(struct addition *a, struct err *e)
+{
+	const bool encrypted = json_is_true(json_object_get(a->swarm, "Encrypted"));
+	const unsigned port =
+		(unsigned)json_integer_value(json_object_get(a->swarm, "DataPathPort"));
+	CLEANUP(strs_done) struct strs warnings = {0};
+	int rc;
+
+	a->p.timeout_ms = MIN_OF(a->p.timeout_ms, LIMIT_PROVISION_TUNNELS_MS);
+	rc = provision_wait(&a->p, addition_check_tunnels, a, e);
+	if (rc != -ETIMEDOUT)
+		return rc;
+	(void)node_problems_get(a->p.c, "node-warning/", addition_node(a)->o.id, &warnings, e);
+	(void)fflush(a->p.c->out);
+	call_warnings_print(a->p.c, &warnings);
+	return err_set(e, rc,
+		       "it has joined, but its tunnel tests have not passed in time; check that "
+		       "%sUDP port "
+		       "%u is open between the nodes in both directions",
+		       encrypted ? "every node has the kernel module wireguard, and that " : "",
+		       !encrypted          ? port
+		       : port < UINT16_MAX ? port + 1
+					   : port - 1);
 }
 
 static int addition_run(struct addition *a, struct err *e)
@@ -205,14 +268,9 @@ static int addition_run(struct addition *a, struct err *e)
 	n = addition_node(a);
 	if (node_label_set(a->p.c, n->o.id, SSH_LABEL, a->destination, e) < 0)
 		return err_wrap(e, "cannot set the node's label " SSH_LABEL);
-	a->p.timeout_ms = MIN_OF(a->p.timeout_ms, LIMIT_PROVISION_TUNNELS_MS);
-	if (provision_wait(&a->p, addition_check_tunnels, a, e) < 0)
-		provision_print(&a->p,
-				"  Its tunnel tests have no result yet; see `shoal status` later");
-	if (membership_warn(a->p.c, n->o.id))
-		return err_set(
-			e, -EHOSTUNREACH,
-			"it has joined, but cannot exchange overlay traffic with every node");
+	if (addition_test_tunnels(a, e) < 0)
+		return e->code;
+	membership_warn(a->p.c, n->o.id);
 	provision_print(&a->p, "Node %s (%s) is ready as a %s, with Shoal %s.",
 			provision_node_name(n), n->o.id, role_word(n->spec.role),
 			str_or_empty(n->description.engine.version));

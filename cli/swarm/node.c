@@ -301,7 +301,7 @@ int cli_node_promote(struct cli *c, const struct flags *f)
 	int status = roles_set(c, f, ROLE_MANAGER);
 
 	if (status == 0)
-		(void)membership_warn(c, NULL);
+		membership_warn(c, NULL);
 	return status;
 }
 

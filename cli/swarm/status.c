@@ -67,39 +67,40 @@ static bool problem_is(const struct problem *p, const char *prefix, const char *
 	return p->id && node && strncmp(p->id, prefix, strlen(prefix)) == 0 && strstr(p->id, node);
 }
 
-bool tunnel_problem_exists(struct cli *c, const char *node)
+/* Returns the title, the message and the advice as one paragraph. The caller frees it. */
+static char *problem_text(const struct problem *p)
 {
-	struct problem_list list = {0};
-	struct err e = ERR_INIT;
-	bool exists = false;
-
-	(void)problems_get(c, NULL, &list, &e);
-	LIST_EACH (p, &list.problems)
-		exists |= problem_is(p, "tunnel-", node);
-	table_done(&problem_list_table, &list);
-	return exists;
+	return xasprintf("%s. %s%s%s", str_or_empty(p->title), str_or_empty(p->message),
+			 p->advice ? " " : "", str_or_empty(p->advice));
 }
 
-bool membership_warn(struct cli *c, const char *node)
+int node_problems_get(struct cli *c, const char *prefix, const char *node, struct strs *ret,
+		      struct err *e)
+{
+	struct problem_list list = {0};
+	int rc = problems_get(c, NULL, &list, e);
+
+	LIST_EACH (p, &list.problems)
+		if (problem_is(p, prefix, node))
+			*LIST_ADD(ret) = problem_text(p);
+	table_done(&problem_list_table, &list);
+	return rc;
+}
+
+void membership_warn(struct cli *c, const char *node)
 {
 	CLEANUP(strs_done) struct strs warnings = {0};
 	struct problem_list list = {0};
 	struct err e = ERR_INIT;
-	bool critical = false;
 
 	(void)problems_get(c, NULL, &list, &e); /* fails on an older or a demoted node */
-	LIST_EACH (p, &list.problems) {
-		if (!problem_is(p, "two-managers/", "") && !problem_is(p, "tunnel-", node) &&
-		    !problem_is(p, "duplicate-hostname/", node))
-			continue;
-		*LIST_ADD(&warnings) = xasprintf("%s. %s %s", str_or_empty(p->title),
-						 str_or_empty(p->message), str_or_empty(p->advice));
-		critical |= p->severity == SEVERITY_CRITICAL;
-	}
+	LIST_EACH (p, &list.problems)
+		if (problem_is(p, "two-managers/", "") ||
+		    problem_is(p, "duplicate-hostname/", node))
+			*LIST_ADD(&warnings) = problem_text(p);
 	(void)fflush(c->out);
 	call_warnings_print(c, &warnings);
 	table_done(&problem_list_table, &list);
-	return critical;
 }
 
 int cli_swarm_status(struct cli *c, const struct flags *f)

@@ -5,10 +5,11 @@
 
 #include "cli/cli.h"
 
-/* Returns whether a tunnel of the node with this ID has a problem. */
-bool tunnel_problem_exists(struct cli *c, const char *node);
+/* Appends the texts of the problems of the node with this ID whose codes begin with `prefix`. */
+int node_problems_get(struct cli *c, const char *prefix, const char *node, struct strs *ret,
+		      struct err *e);
 /*
- * Warns if the swarm has two managers. Unless `node` is NULL, also warns about the hostname and the
- * tunnels of the node with this ID. Returns whether one of these problems is critical.
+ * Warns if the swarm has two managers. Unless `node` is NULL, also warns if the node with this ID
+ * shares its hostname.
  */
-bool membership_warn(struct cli *c, const char *node);
+void membership_warn(struct cli *c, const char *node);

@@ -133,7 +133,7 @@ struct tunnel_report {
 	uint32_t kinds; /* a bit for each kind of tunnel in which the node responds to probes */
 	uint32_t used;  /* a bit for each kind that one of its overlays uses */
 	bool busy;      /* its overlays have sent packets since the previous report */
-	bool tested;    /* it has tested a node since its daemon started */
+	bool tested;    /* since its daemon started, a round has tested all its targets */
 	LIST_OF(struct tunnel_loss) failed; /* at most LIMIT_TUNNEL_FAILURES */
 	struct table_rest *rest;
 };

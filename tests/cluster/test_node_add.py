@@ -94,8 +94,8 @@ def test_closed_ports_are_named_and_the_command_resumes(make_cluster):
     with cloud_firewall(hosts, "tcp dport 2377"):
         assert "firewalls allow TCP port 2377 from this host" in hosts.node_command(*words, code=1)
     with cloud_firewall(hosts, "udp dport 4789"):
-        output = hosts.node_command(*words)
-        assert "warning: The tunnel between m1 and w1 is blocked" in output and "Allow UDP port 4789" in output
+        output = hosts.node_command(*words, code=1)
+        assert "The tunnel between m1 and w1 is blocked" in output and "Allow UDP port 4789" in output
         answering(hosts, "web", 2, ports=published(8080))
         wait_for("a critical problem", lambda: any(p["Severity"] == "critical" for p in tunnel_problems(hosts)))
         output = hosts.node_command(*words, code=1)
@@ -111,7 +111,26 @@ def test_closed_ports_are_named_and_the_command_resumes(make_cluster):
                 hosts.tool(verb, node)
             wait_for("a usage report", lambda node=node: tunnel_state(hosts, node))
         wait_for("a failed test", lambda: tunnel_state(hosts, "w1") == "pending")
-        assert "no result yet" in hosts.node_command(*words, "--timeout", "15s")
+        output = hosts.node_command(*words, "--timeout", "15s", code=1)
+        assert "have not passed in time" in output and "UDP port 4789" in output
+
+
+@pytest.mark.slow
+def test_an_untested_tunnel_is_no_pass(make_cluster):
+    """Each node reports only once, and m1 does so before it knows another node that responds to probes."""
+    hosts = make_cluster(1, 1, formed=False, kind=Hosts)
+    words = "add", "--release", hosts.dist(hosts.version), "w1"
+    assert "no tunnel to test" in hosts.node_command(*words[:-1], "m1")
+    assert "no tunnel to test" not in hosts.node_command(*words)
+    hosts.environment("m1", SHOAL_TEST_TIMERS="usage=1h")
+    for node in "w1", "m1":
+        hosts.tool("stop", node)
+    hosts.tool("start", "m1")
+    wait_for("m1 has nothing to test", lambda: tunnel_state(hosts, "m1") == "untested")
+    hosts.tool("start", "w1")
+    wait_for("w1 is ready", lambda: tunnel_state(hosts, "w1") == "passed")
+    output = hosts.node_command(*words[:-1], "--timeout", "15s", "m1", code=1)
+    assert "have not passed in time" in output and "is ready" not in output
 
 
 @pytest.mark.slow

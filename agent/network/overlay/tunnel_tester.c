@@ -81,8 +81,9 @@ struct tunnel_tester {
 	/* The current round, or the last one. */
 	bool running;
 	LIST_OF(struct tunnel_test) tests;
-	unsigned attempts;       /* how often its unanswered probes have been sent */
-	uv_timer_t timer;        /* starts the next attempt; inactive during the survey */
+	bool lacks_keys;   /* an encrypted test was left out for lack of a key or a common cipher */
+	unsigned attempts; /* how often its unanswered probes have been sent */
+	uv_timer_t timer;  /* starts the next attempt; inactive during the survey */
 	void (*done)(void *arg); /* called at its end; NULL once the tests are stopped */
 	void *arg;
 
@@ -133,7 +134,7 @@ static void round_end(struct tunnel_tester *t)
 	LIST_EACH (test, &t->tests)
 		if (test_has_failed(test))
 			loss_report(t, test);
-	t->report.tested |= t->tests.n > 0;
+	t->report.tested |= t->tests.n > 0 && !t->lacks_keys;
 	t->done(t->arg);
 }
 
@@ -293,13 +294,10 @@ static void on_probes(uv_poll_t *poll, int status, int events)
 static bool target_is_testable(const struct tunnel_tester *t, const struct tunnel_target *target,
 			       enum tunnel_kind kind, struct net_ip *ret)
 {
-	struct err e = ERR_INIT;
-
-	/* `info` warns about a node with another address family, or without a common cipher. */
+	/* `info` warns about a node with another address family. */
 	return (target->kinds & t->report.kinds & 1u << kind) && target->node &&
 	       net_ip_parse(str_or_empty(target->addr), ret) == 0 &&
-	       ret->family == t->channels[kind].ip.family &&
-	       (kind == TUNNEL_PLAIN || encryption_with(t->nets, target->node, &e) >= 0);
+	       ret->family == t->channels[kind].ip.family;
 }
 
 /*
@@ -333,6 +331,7 @@ static void tests_choose(struct tunnel_tester *t)
 				      : n;
 	typeof(t->tests) tests = {0};
 
+	t->lacks_keys = false;
 	for (size_t i = 0; i < n * TUNNEL_KINDS; i++) {
 		const struct tunnel_target *target = &t->targets.list.v[i / TUNNEL_KINDS];
 		struct tunnel_test test = {.kind = i % TUNNEL_KINDS, .small_unanswered = true};
@@ -341,6 +340,11 @@ static void tests_choose(struct tunnel_tester *t)
 
 		if (!target_is_testable(t, target, test.kind, &test.to))
 			continue;
+		if (test.kind == TUNNEL_ENCRYPTED &&
+		    encryption_with(t->nets, target->node, NULL) < 0) {
+			t->lacks_keys = true;
+			continue;
+		}
 		last = test_find(t, target->node, test.kind);
 		failed = last && test_has_failed(last);
 		full = failed || t->report.busy || !t->report.tested;
