@@ -373,6 +373,15 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 	return note_write(&w, t, e);
 }
 
+int net_transit_expire(const struct net_host *h, struct net_transit_sessions *sessions,
+		       struct err *e)
+{
+	auto_close int netns = -1;
+	int rc = transit_netns_open(h, &netns, e);
+
+	return rc < 0 ? rc : wireguard_expire(netns, sessions, e);
+}
+
 /* Deletes the devices explicitly: another mount may keep the namespace, and so the port, alive. */
 int net_transit_remove(const struct net_host *h, struct err *e)
 {

@@ -54,6 +54,12 @@ struct net_transit_keys {
 	size_t count;
 };
 
+/* What net_transit_expire() keeps between its calls. Zero-initialize it, and free `v`. */
+struct net_transit_sessions {
+	struct wireguard_session *v;
+	size_t n;
+};
+
 /*
  * Creates or finds this host's side. With `probe`, also tries to set up missing ciphers, which
  * loads kernel modules. Returns -EOPNOTSUPP if the kernel supports neither cipher, and -EADDRINUSE
@@ -69,6 +75,12 @@ int net_transit_create(const struct net_host *h, const struct net_ip *addr,
  */
 int net_transit_apply(const struct net_host *h, struct net_transit *t,
 		      const struct net_transit_keys *keys, struct err *e);
+/*
+ * Resets the WireGuard peers whose sessions have expired, so that they accept handshakes from a
+ * node whose clock was set back (wireguard_expiry.h). Call it every few seconds. It needs no keys.
+ */
+int net_transit_expire(const struct net_host *h, struct net_transit_sessions *sessions,
+		       struct err *e);
 /* Removes the transport and all keys. No encrypted overlay may exist or be created meanwhile. */
 int net_transit_remove(const struct net_host *h, struct err *e);
 /* Returns whether the transit namespace exists. Does not block. */

@@ -29,6 +29,8 @@ int wireguard_prepare(int netns_fd, uint16_t port, uint8_t ret_public[NET_KEY_LE
 /* Reconciles the device's peers with the WireGuard peers in `keys`. */
 int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *keys,
 		    struct err *e);
+/* See net_transit_expire(). */
+int wireguard_expire(int netns_fd, struct net_transit_sessions *sessions, struct err *e);
 
 /* Returns the XFRM interface ID that ties this daemon's states and policies to its device. */
 uint32_t esp_interface_id(const struct net_host *h);

@@ -9,16 +9,20 @@
 #include <linux/wireguard.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/crypt/secret_memory.h"
 #include "base/id.h"
 #include "base/table/table.h"
 #include "net/overlay/transit_private.h"
+#include "net/overlay/wireguard_expiry.h"
 
 /* A peer as read from the kernel. */
 struct wg_peer {
 	uint8_t public_key[NET_KEY_LEN];
 	struct net_ip addr;
+	int64_t handshake[2]; /* see struct wireguard_session */
+	uint64_t received;    /* bytes, including those of accepted handshakes */
 	bool wanted;
 };
 
@@ -27,6 +31,8 @@ struct wg {
 	uint16_t family;
 	struct nl_batch b;
 	uint8_t *scratch; /* locked memory for one key */
+	const uint8_t
+		*saved_peer; /* if set, reading copies this peer's preshared key to `scratch` */
 	bool has_key;
 	uint8_t public_key[NET_KEY_LEN];
 	uint16_t port;
@@ -49,12 +55,17 @@ static void wg_begin(struct wg *w, const char *what, uint8_t command)
 	nl_attr_str(&w->b, WGDEVICE_A_IFNAME, TRANSIT_WIREGUARD);
 }
 
+static bool wg_value_take(const struct nlattr *a, void *ret, size_t n)
+{
+	if (!a || nl_len(a) != n)
+		return false;
+	memcpy(ret, nl_data(a), n);
+	return true;
+}
+
 static bool wg_key_take(const struct nlattr *a, uint8_t ret[NET_KEY_LEN])
 {
-	if (!a || nl_len(a) != NET_KEY_LEN)
-		return false;
-	memcpy(ret, nl_data(a), NET_KEY_LEN);
-	return true;
+	return wg_value_take(a, ret, NET_KEY_LEN);
 }
 
 /* A peer that does not fit into one message is continued in the next. */
@@ -66,6 +77,10 @@ static void wg_peer_take(struct wg *w, const struct nlattr *item)
 	nl_nested(item, a, WGPEER_A_MAX);
 	if (!wg_key_take(a[WGPEER_A_PUBLIC_KEY], p.public_key))
 		return;
+	(void)wg_value_take(a[WGPEER_A_LAST_HANDSHAKE_TIME], p.handshake, sizeof p.handshake);
+	(void)wg_value_take(a[WGPEER_A_RX_BYTES], &p.received, sizeof p.received);
+	if (w->saved_peer && memcmp(w->saved_peer, p.public_key, NET_KEY_LEN) == 0)
+		(void)wg_key_take(a[WGPEER_A_PRESHARED_KEY], w->scratch);
 	if (!w->peers.n ||
 	    memcmp(w->peers.v[w->peers.n - 1].public_key, p.public_key, NET_KEY_LEN) != 0)
 		*LIST_ADD(&w->peers) = p;
@@ -191,11 +206,16 @@ static void wg_peer_place(struct nl_batch *b, const struct net_ip *addr, uint16_
 	nl_unnest(b);
 }
 
+static struct wg_peer *wg_peer_find(const struct wg *w, const uint8_t public_key[NET_KEY_LEN])
+{
+	return w->peers.n ? bsearch(public_key, w->peers.v, w->peers.n, sizeof *w->peers.v,
+				    wg_key_order)
+			  : NULL;
+}
+
 static int wg_peer_put(struct wg *w, const struct net_transit_peer *p, uint16_t port, struct err *e)
 {
-	struct wg_peer *had = w->peers.n ? bsearch(p->public_key, w->peers.v, w->peers.n,
-						   sizeof *had, wg_key_order)
-					 : NULL;
+	struct wg_peer *had = wg_peer_find(w, p->public_key);
 	bool placed = had && net_ip_equal(&had->addr, &p->addr);
 
 	if (had)
@@ -225,4 +245,54 @@ int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *
 		rc = wg_peer_end(&w, e);
 	}
 	return rc < 0 ? rc : nl_send(w.nl, &w.b, e);
+}
+
+/*
+ * Removes a peer, and adds it again with the kernel's address and key for it, because the managers
+ * may be unreachable. It reads the device first, to spare a peer that has just begun a new session.
+ */
+static int wg_peer_reset(struct wg *w, const struct wireguard_session *s, struct err *e)
+{
+	const struct wg_peer *p;
+	int rc;
+
+	w->saved_peer = s->public_key;
+	rc = wg_read(w, e);
+	p = wg_peer_find(w, s->public_key);
+	if (rc < 0 || !p || !p->addr.family ||
+	    memcmp(p->handshake, s->handshake, sizeof p->handshake) != 0)
+		return rc;
+	/* The kernel applies one message as a whole, even if the daemon is killed. */
+	wg_peer_begin(w, p->public_key, WGPEER_F_REMOVE_ME);
+	nl_unnest(&w->b);
+	nl_nest(&w->b, 0);
+	nl_attr(&w->b, WGPEER_A_PUBLIC_KEY, p->public_key, NET_KEY_LEN);
+	nl_attr(&w->b, WGPEER_A_PRESHARED_KEY, w->scratch, NET_KEY_LEN);
+	wg_peer_place(&w->b, &p->addr, w->port);
+	rc = wg_peer_end(w, e);
+	return rc < 0 ? rc : nl_send(w->nl, &w->b, e);
+}
+
+int wireguard_expire(int netns_fd, struct net_transit_sessions *sessions, struct err *e)
+{
+	CLEANUP(wg_close) struct wg w = {.nl = -1};
+	struct net_transit_sessions current = {0};
+	const struct wireguard_session *expired[LIMIT_WIREGUARD_RESETS];
+	int rc = wg_open(&w, netns_fd, e);
+	size_t n;
+
+	if (rc < 0)
+		return rc;
+	current.v = xcalloc(w.peers.n + 1, sizeof *current.v);
+	LIST_EACH (p, &w.peers) {
+		if (!p->received)
+			continue;
+		memcpy(current.v[current.n].public_key, p->public_key, NET_KEY_LEN);
+		memcpy(current.v[current.n++].handshake, p->handshake, sizeof p->handshake);
+	}
+	wireguard_sessions_update(sessions, &current, clock_mono_ms());
+	n = wireguard_sessions_expired(sessions, clock_mono_ms(), expired);
+	for (size_t i = 0; i < n && rc == 0; i++)
+		rc = wg_peer_reset(&w, expired[i], e);
+	return rc;
 }

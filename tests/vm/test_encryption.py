@@ -8,6 +8,7 @@ import struct
 from functools import partial
 
 import pytest
+from waiting import wait_for
 
 import vmimage
 import vmlib
@@ -92,6 +93,10 @@ def fixture_no_loss(swarm, pair):
     assert count["back"] == count["sent"] > 0
 
 
+def tunnel_problems(pair):
+    return [p for p in pair.a.get("/problems")["Problems"] if p["Code"].startswith("tunnel-")]
+
+
 def test_the_largest_packet_is_sealed_and_whole(swarm, pair):
     mtu, before = {4: 1390, 6: 1350}[swarm.family], len(pair.packets())
     assert f" mtu {mtu} " in pair.a.sh(f"nsenter --net={swarm.safe[0].where} ip link show eth0")
@@ -106,7 +111,7 @@ def test_the_largest_packet_is_sealed_and_whole(swarm, pair):
 def test_a_blocked_cipher_is_a_problem_until_it_is_allowed(swarm, pair):
     def advice():
         swarm.echoes()
-        return [p["Advice"] for p in pair.a.get("/problems")["Problems"] if p["Code"].startswith("tunnel-")]
+        return [p["Advice"] for p in tunnel_problems(pair)]
 
     match, name = {"esp": ("meta l4proto esp", "IP protocol 50"),
                    "wireguard": (f"udp dport {WIREGUARD}", f"UDP port {WIREGUARD}")}[swarm.cipher]
@@ -119,6 +124,40 @@ def test_a_blocked_cipher_is_a_problem_until_it_is_allowed(swarm, pair):
     finally:
         pair.b.sh("nft delete table inet cloud")
     pair.wait("the problem is gone", lambda: not advice())
+
+
+def test_traffic_returns_after_the_clocks_are_set_back(swarm, pair):
+    """WireGuard refuses a handshake that is dated before the peer's last one. A session lasts three minutes."""
+    def handshake(host):
+        return int(host.sh(TRANSIT + "wg show wg0 latest-handshakes").split()[1])
+
+    def step(seconds):
+        for host in pair.both:
+            host.sh(f"date -s @$(($(date +%s) + {seconds}))")
+
+    if swarm.cipher != "wireguard":
+        pytest.skip("ESP has no handshakes")
+    # A device that goes down drops its sessions and its routes. Without routes, only a keepalive begins a handshake.
+    for host in pair.both:
+        host.kill()
+    for first, second in pair.both, pair.both[::-1]:
+        step(3600)
+        before = handshake(second)
+        for host in second, first:
+            host.sh(f"{TRANSIT} sh -c 'ip link set wg0 down; ip link set wg0 up'")
+        keepalive = f"{TRANSIT} wg set wg0 peer $({TRANSIT} wg show wg0 peers) persistent-keepalive"
+        first.sh(keepalive + " 1")
+        pair.wait(f"{first.name} begins a handshake", lambda h=second, b=before: handshake(h) > b + 1800)
+        first.sh(keepalive + " off")
+    ahead, keys = handshake(pair.a), swarm.keys(pair.a)
+    step(-7200)
+    for host in pair.both:
+        host.start()
+    wait_for("a session with an earlier date", lambda: swarm.echoes() and 0 < handshake(pair.a) < ahead - 3600,
+             180 + vmpair.SLOW_S, 1)
+    swarm.wait_echo()
+    assert swarm.keys(pair.a) == swarm.keys(pair.b) == keys
+    pair.wait("no problem", lambda: not tunnel_problems(pair))
 
 
 def test_virtual_addresses_and_the_mesh(swarm, pair):

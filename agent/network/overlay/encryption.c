@@ -24,6 +24,7 @@ struct encryption {
 	void (*changed)(void *arg);
 	void *changed_arg;
 	struct keyring ring;
+	struct net_transit_sessions sessions; /* a running operation has them */
 	bool running, again;
 	bool present;               /* the kernel may have tunnel state */
 	struct tunnel_end *end;     /* NULL if not known yet */
@@ -39,6 +40,7 @@ struct encryption_op {
 	bool probe;
 	bool fresh; /* triggered by a change, not by the periodic timer */
 	struct keyring_plan plan;
+	struct net_transit_sessions sessions;
 	struct net_transit transit; /* `life` is 0 if it is absent or unknown */
 	unsigned mtu_max;
 };
@@ -60,6 +62,8 @@ static void encryption_make_run(struct net_op *op)
 
 	if (rc == 0)
 		rc = net_transit_create(&op->host, &o->addr, &o->source, o->probe, &o->transit, e);
+	if (rc == 0 && o->transit.wireguard)
+		rc = net_transit_expire(&op->host, &o->sessions, e);
 	if (rc == 0 && o->plan.life == o->transit.life)
 		rc = net_transit_apply(&op->host, &o->transit, &o->plan.keys, e);
 	op->job.status = rc;
@@ -105,6 +109,7 @@ static void encryption_op_end(struct net_op *op)
 	c->failure = status < 0 ? op->job.err : ERR_INIT;
 	c->running = false;
 	c->present = !removal || status < 0;
+	c->sessions = o->sessions;
 	c->mtu_max = o->mtu_max;
 	c->incompatible = o->plan.incompatible;
 	if (c->ciphers != o->plan.ciphers)
@@ -150,6 +155,8 @@ static void encryption_fire(uv_timer_t *timer)
 	o = xcalloc(1, sizeof *o);
 	o->fresh = c->again;
 	o->op.end = encryption_op_end;
+	o->sessions = c->sessions;
+	c->sessions = (struct net_transit_sessions){0};
 	c->running = true;
 	c->again = false;
 	if (!wanted) {
@@ -204,6 +211,7 @@ void encryption_free(struct encryption *c)
 		return;
 	keyring_clear(&c->ring);
 	table_free(&tunnel_end_table, c->end);
+	free(c->sessions.v);
 	free(c);
 }
 
