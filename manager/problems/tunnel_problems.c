@@ -63,6 +63,7 @@ struct tunnel_fault {
 	const struct tunnel_loss *loss;
 	const struct node *older, *newer;
 	const struct node *sender; /* of the packets that fail; NULL if unknown */
+	bool port_open;            /* see struct tunnel_loss */
 	bool used;
 };
 
@@ -81,6 +82,18 @@ static const struct node *sender_find(const struct node *n, const struct tunnel_
 	return outbound ? n : NULL;
 }
 
+/* Returns whether either node has found WireGuard's port open, although the tunnel is silent. */
+static bool port_is_open(const struct node *n, const struct tunnel_loss *loss,
+			 const struct tunnel_report *other)
+{
+	if (loss->kind != TUNNEL_ENCRYPTED || loss->size)
+		return false;
+	LIST_EACH (back, &other->failed)
+		if (back->port_open && strcmp(back->node, n->o.id) == 0)
+			return true;
+	return loss->port_open;
+}
+
 static char *fault_cause(const struct store *s, const struct tunnel_fault *f, const char *transport)
 {
 	const struct node *receiver = f->sender == f->older ? f->newer : f->older;
@@ -91,6 +104,11 @@ static char *fault_cause(const struct store *s, const struct tunnel_fault *f, co
 			"%s drops the packets of %s, because they arrive from %s instead of %s",
 			problem_node_name(s, receiver).text, problem_node_name(s, f->sender).text,
 			f->loss->source, str_or_empty(f->sender->data_addr));
+	if (f->port_open)
+		return xasprintf(
+			"%s is open between %s and %s, but WireGuard has no working session",
+			transport, str_or_empty(f->older->data_addr),
+			str_or_empty(f->newer->data_addr));
 	if (f->sender)
 		direction = xasprintf("from %s to %s", problem_node_name(s, f->sender).text,
 				      problem_node_name(s, receiver).text);
@@ -108,6 +126,12 @@ static char *fault_advice(const struct tunnel_fault *f, const char *transport)
 			"label: `shoal node update --label-add " TUNNEL_SOURCES_LABEL "=%s %s`. "
 			"Otherwise stop translating %s.",
 			f->loss->source, f->sender->o.id, transport);
+	if (f->port_open)
+		return xstrdup("If a clock was set back, the nodes repair this within four "
+			       "minutes. Otherwise run "
+			       "`shoal info` on both to see whether they have their keys, and "
+			       "check that no firewall "
+			       "filters WireGuard's packets by their content or source port.");
 	if (f->loss->size)
 		return xasprintf(
 			"Lower the MTU of the nodes' interfaces to that of the network between "
@@ -145,7 +169,9 @@ static void fault_report(struct tunnel_survey *v, const struct store *s,
 		problem_report(sink, &d, "The %stunnel between %s and %s %s",
 			       encrypted ? "encrypted " : "", problem_node_name(s, f->older).text,
 			       problem_node_name(s, f->newer).text,
-			       loss->size ? "loses large packets" : "is blocked");
+			       f->port_open ? "has no session"
+			       : loss->size ? "loses large packets"
+					    : "is blocked");
 }
 
 void tunnel_problems(struct tunnel_survey *v, const struct store *s, const struct usage *usage,
@@ -172,6 +198,7 @@ void tunnel_problems(struct tunnel_survey *v, const struct store *s, const struc
 						       .older = older ? n : peer,
 						       .newer = older ? peer : n,
 						       .sender = sender_find(n, loss, peer, other),
+						       .port_open = port_is_open(n, loss, other),
 						       .used = used},
 				sink);
 		if (used) {

@@ -18,6 +18,14 @@
 /* An idle node keeps its targets for as many requests as it takes to sample them. */
 #define IDLE_REQUESTS (LIMIT_TUNNEL_IDLE_ROUNDS * LIMIT_TUNNEL_PEERS)
 
+static bool report_has_encrypted_loss(const struct tunnel_report *r, const char *node)
+{
+	LIST_EACH (loss, &r->failed)
+		if (loss->kind == TUNNEL_ENCRYPTED && strcmp(loss->node, node) == 0)
+			return true;
+	return false;
+}
+
 /* Adds a target that borrows all but its sources from `n`, if its latest report says that it
  * responds to probes. */
 static void target_add(const struct session *s, const struct node *n, bool failed,
@@ -31,12 +39,13 @@ static void target_add(const struct session *s, const struct node *n, bool faile
 	LIST_EACH (known, &ret->list)
 		if (known->node == n->o.id)
 			return;
-	*LIST_ADD(&ret->list) = (struct tunnel_target){.node = n->o.id,
-						       .addr = n->data_addr,
-						       .kinds = r->kinds,
-						       .alive = failed && s->tunnels.requested_ns &&
-								usage_find(usage, &n->o)->time_ns >
-									s->tunnels.requested_ns};
+	*LIST_ADD(&ret->list) = (struct tunnel_target){
+		.node = n->o.id,
+		.addr = n->data_addr,
+		.kinds = r->kinds,
+		.failing = report_has_encrypted_loss(r, s->node),
+		.alive = failed && s->tunnels.requested_ns &&
+			 usage_find(usage, &n->o)->time_ns > s->tunnels.requested_ns};
 	tunnel_sources_of(n, &ret->list.v[ret->list.n - 1].sources);
 }
 

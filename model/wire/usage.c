@@ -136,7 +136,7 @@ TABLE_DEFINE(usage_view, usage_view_fields);
 static const struct field tunnel_target_fields[] = {
 	FIELD_STR(T, 1, node, NULL, 0),     FIELD_STR(T, 2, addr, NULL, 0),
 	FIELD_U32(T, 3, kinds, NULL, 0),    FIELD_BOOL(T, 4, alive, NULL, 0),
-	FIELD_STRS(T, 5, sources, NULL, 0),
+	FIELD_STRS(T, 5, sources, NULL, 0), FIELD_BOOL(T, 6, failing, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_target, tunnel_target_fields, TABLE_REST(tunnel_target));
@@ -153,9 +153,10 @@ TABLE_DEFINE(tunnel_targets, tunnel_targets_fields, TABLE_REST(tunnel_targets));
 
 #define T struct tunnel_loss
 static const struct field tunnel_loss_fields[] = {
-	FIELD_STR(T, 1, node, NULL, 0),      FIELD_U32(T, 2, kind, NULL, 0),
-	FIELD_U32(T, 3, size, NULL, 0),      FIELD_BOOL(T, 4, confirmed, NULL, 0),
-	FIELD_U32(T, 5, direction, NULL, 0), FIELD_STR(T, 6, source, NULL, 0),
+	FIELD_STR(T, 1, node, NULL, 0),       FIELD_U32(T, 2, kind, NULL, 0),
+	FIELD_U32(T, 3, size, NULL, 0),       FIELD_BOOL(T, 4, confirmed, NULL, 0),
+	FIELD_U32(T, 5, direction, NULL, 0),  FIELD_STR(T, 6, source, NULL, 0),
+	FIELD_BOOL(T, 7, port_open, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_loss, tunnel_loss_fields, TABLE_REST(tunnel_loss));
@@ -183,7 +184,8 @@ void tunnel_loss_add(struct tunnel_report *r, const struct tunnel_loss *loss)
 							     .size = loss->size,
 							     .confirmed = loss->confirmed,
 							     .direction = loss->direction,
-							     .source = xstrdup(loss->source)};
+							     .source = xstrdup(loss->source),
+							     .port_open = loss->port_open};
 }
 
 struct tunnel_report *tunnel_report_copy(const struct tunnel_report *r)

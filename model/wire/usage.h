@@ -103,6 +103,7 @@ struct tunnel_target {
 	uint32_t kinds;      /* as in its report */
 	bool alive;          /* its test failed, although its daemon has sent a report since then */
 	struct strs sources; /* from tunnel_sources_of() */
+	bool failing; /* its own test of the encrypted tunnel to the agent's node has failed */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_target_table;
@@ -124,7 +125,9 @@ struct tunnel_loss {
 	uint32_t size;      /* bytes of the IP packets if only the full-size ones are lost, or 0 */
 	bool confirmed;     /* it has recurred, and the other daemon was running in between */
 	uint32_t direction; /* enum tunnel_direction, as seen from the reporting node */
-	char *source; /* if set, the packets arrive, but from this address, which is refused */
+	char *source;   /* if set, the packets arrive, but from this address, which is refused */
+	bool port_open; /* WireGuard's port has carried a probe and its response outside the tunnel
+			 */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_loss_table;

@@ -373,6 +373,14 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 	return note_write(&w, t, e);
 }
 
+struct net_host net_transit_port_host(const struct net_host *h)
+{
+	struct net_host ret = *h;
+
+	ret.vxlan_port = net_transit_port(h);
+	return ret;
+}
+
 int net_transit_expire(const struct net_host *h, struct net_transit_sessions *sessions,
 		       struct err *e)
 {

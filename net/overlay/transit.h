@@ -91,3 +91,5 @@ int net_esp_probe(struct err *e);
 
 /* Returns WireGuard's UDP port, which is next to the VXLAN port. */
 uint16_t net_transit_port(const struct net_host *h);
+/* Returns a copy of `h` whose probes (tunnel_probe.h) go to WireGuard's port. */
+struct net_host net_transit_port_host(const struct net_host *h);

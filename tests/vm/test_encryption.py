@@ -126,7 +126,7 @@ def test_a_blocked_cipher_is_a_problem_until_it_is_allowed(swarm, pair):
     pair.wait("the problem is gone", lambda: not advice())
 
 
-def test_traffic_returns_after_the_clocks_are_set_back(swarm, pair):
+def test_a_failed_session_is_named_and_traffic_returns_after_the_clocks_are_set_back(swarm, pair):
     """WireGuard refuses a handshake that is dated before the peer's last one. A session lasts three minutes."""
     def handshake(host):
         return int(host.sh(TRANSIT + "wg show wg0 latest-handshakes").split()[1])
@@ -152,7 +152,12 @@ def test_traffic_returns_after_the_clocks_are_set_back(swarm, pair):
     ahead, keys = handshake(pair.a), swarm.keys(pair.a)
     step(-7200)
     for host in pair.both:
+        host.sh(f"{TRANSIT} sh -c 'ip link set wg0 down; ip link set wg0 up'")
+    for host in pair.both:
         host.start()
+    pair.wait("the daemons", lambda: all(host.get("/version") for host in pair.both) and pair.a.get("/problems"))
+    pair.wait("the cause", lambda: not swarm.echoes() and any(
+        "is open" in p["Message"] and "clock" in p["Advice"] for p in tunnel_problems(pair)))
     wait_for("a session with an earlier date", lambda: swarm.echoes() and 0 < handshake(pair.a) < ahead - 3600,
              180 + vmpair.SLOW_S, 1)
     swarm.wait_echo()

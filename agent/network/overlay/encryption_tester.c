@@ -50,15 +50,6 @@ struct tester_open {
 	int fd, port_fd;
 };
 
-/* Returns a copy of `h` whose probes go to WireGuard's port. */
-static struct net_host port_host(const struct net_host *h)
-{
-	struct net_host ret = *h;
-
-	ret.vxlan_port = net_transit_port(h);
-	return ret;
-}
-
 static void sockets_close(struct encryption_tester *t)
 {
 	fd_close_at(&t->fd);
@@ -68,7 +59,7 @@ static void sockets_close(struct encryption_tester *t)
 static void socket_open_run(struct net_op *op)
 {
 	struct tester_open *o = container_of(op, struct tester_open, op);
-	const struct net_host host = port_host(&op->host);
+	const struct net_host host = net_transit_port_host(&op->host);
 
 	o->port_fd = tunnel_probe_open(&host, o->node, &o->data_ip, false, &op->job.err);
 	if (o->port_fd >= 0)
@@ -126,8 +117,9 @@ static unsigned full_size(const struct networks *nets)
 static void probe_send(const struct networks *nets, int fd, const struct tunnel_peer *to,
 		       unsigned size, bool response)
 {
-	const struct net_host host =
-		fd == nets->encryption_tester->port_fd ? port_host(&nets->host) : nets->host;
+	const struct net_host host = fd == nets->encryption_tester->port_fd
+					     ? net_transit_port_host(&nets->host)
+					     : nets->host;
 	struct tunnel_probe p = {
 		.from_ip = nets->advertised_ip, .size = size, .response = response};
 	struct net_ip ip;

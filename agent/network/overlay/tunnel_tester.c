@@ -8,6 +8,9 @@
  * A test has a small probe, which shows that the tunnel works at all, and may have a large one,
  * which shows that it carries full-size packets. See "Tunnel tests" in
  * agent/network/overlay/README.md.
+ *
+ * A failed test through WireGuard is repeated with a port probe (see encryption_tester.c), which
+ * distinguishes a closed port from a failed handshake.
  */
 #include "agent/network/overlay/tunnel_tester.h"
 
@@ -61,6 +64,9 @@ struct tunnel_test {
 	bool peer_probe_arrived;
 	bool peer_large_probe_arrived;
 
+	bool probes_port; /* it also sends port probes */
+	bool port_open;   /* one of those has a response */
+
 	/* These follow from the previous test of the same tunnel, and qualify a failure. */
 	bool failure_is_confirmed;            /* see `confirmed` in struct tunnel_loss */
 	enum tunnel_direction loss_direction; /* see loss_direction_of() */
@@ -69,6 +75,8 @@ struct tunnel_test {
 struct tunnel_tester {
 	struct networks *nets;
 	struct channel channels[TUNNEL_KINDS];
+	int port_fd;    /* for port probes, or -1; it slows WireGuard, so it is open only after a
+			   failure */
 	int epoll;      /* contains the channels' sockets; -1 if it could not be created */
 	uv_poll_t poll; /* watches `epoll` */
 	bool open_failure_logged; /* a socket could not be opened in the last round */
@@ -110,7 +118,8 @@ static void loss_report(struct tunnel_tester *t, struct tunnel_test *test)
 {
 	struct tunnel_loss loss = {.node = test->request.to,
 				   .kind = test->kind,
-				   .confirmed = test->failure_is_confirmed};
+				   .confirmed = test->failure_is_confirmed,
+				   .port_open = test->port_open && test->small_unanswered};
 	char source[NET_IP_TEXT];
 
 	if (test->refused_source.family) {
@@ -146,6 +155,18 @@ static bool tests_have_responses(const struct tunnel_tester *t)
 	return true;
 }
 
+static void port_probe_send(const struct tunnel_tester *t, const struct tunnel_test *test,
+			    bool response)
+{
+	const struct net_host host = net_transit_port_host(&t->nets->host);
+	struct tunnel_probe p = test->request;
+
+	p.size = 0;
+	p.response = response;
+	if (t->port_fd >= 0)
+		tunnel_probe_send(&host, t->port_fd, &test->to, &p);
+}
+
 /* Sends the unanswered probes, or ends the round if there are none or no attempt is left. */
 static void attempt_fire(uv_timer_t *timer)
 {
@@ -161,6 +182,8 @@ static void attempt_fire(uv_timer_t *timer)
 
 		if (test->large_unanswered)
 			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
+		if (test->probes_port && !test->port_open)
+			port_probe_send(t, test, false);
 		p.size = 0;
 		if (test->small_unanswered)
 			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
@@ -230,21 +253,28 @@ static void response_take(struct tunnel_tester *t, struct tunnel_test *test,
 	}
 }
 
+/* Counts a request, and returns whether the rate limit allows a response. */
+static bool response_is_allowed(struct tunnel_tester *t)
+{
+	uint64_t second = uv_now(t->nets->loop) / 1000;
+
+	t->limit_requests = second == t->limit_second ? t->limit_requests + 1 : 1;
+	t->limit_second = second;
+	return t->limit_requests <= LIMIT_TUNNEL_RESPONSES;
+}
+
 /* Records that a peer's probe has arrived, and responds unless the rate limit is reached. */
 static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
 			  const struct tunnel_probe *p)
 {
 	struct tunnel_probe response = probe_for(t->nets, p->from, p->size);
 	struct tunnel_test *test = test_find(t, p->from, kind);
-	uint64_t second = uv_now(t->nets->loop) / 1000;
 
 	if (test) {
 		test->peer_probe_arrived = true;
 		test->peer_large_probe_arrived |= p->size >= test->request.size;
 	}
-	t->limit_requests = second == t->limit_second ? t->limit_requests + 1 : 1;
-	t->limit_second = second;
-	if (t->limit_requests > LIMIT_TUNNEL_RESPONSES)
+	if (!response_is_allowed(t))
 		return;
 	response.response = true;
 	if (source_is_unknown(t, kind, p))
@@ -276,6 +306,27 @@ static void probes_read(struct tunnel_tester *t, enum tunnel_kind kind, int fd)
 	}
 }
 
+/* Reads port probes. They are not authenticated, so only the peers of current tests are served. */
+static void port_probes_read(struct tunnel_tester *t)
+{
+	struct tunnel_test *test;
+	struct tunnel_probe p;
+
+	for (unsigned i = 0; t->port_fd >= 0 && i < READS_MAX; i++) {
+		int rc = tunnel_probe_receive(t->port_fd, t->nets->data_ip.family, &p);
+
+		if (rc == -EAGAIN)
+			return;
+		if (rc < 0 || strcmp(p.to, t->nets->node) != 0 ||
+		    !(test = test_find(t, p.from, TUNNEL_ENCRYPTED)))
+			continue;
+		if (p.response)
+			test->port_open = true;
+		else if (response_is_allowed(t))
+			port_probe_send(t, test, true);
+	}
+}
+
 static void on_probes(uv_poll_t *poll, int status, int events)
 {
 	struct tunnel_tester *t = ((struct networks *)poll->data)->tunnel_tester;
@@ -284,6 +335,7 @@ static void on_probes(uv_poll_t *poll, int status, int events)
 		probes_read(t, kind, t->channels[kind].fd);
 		probes_read(t, kind, t->channels[kind].diverted_fd);
 	}
+	port_probes_read(t);
 	if (uv_is_active((uv_handle_t *)&t->timer) && tests_have_responses(t))
 		round_end(t);
 }
@@ -312,11 +364,19 @@ static enum tunnel_direction loss_direction_of(const struct tunnel_test *test)
 									: TUNNEL_EITHER;
 }
 
+/* Returns whether a finished test has found a WireGuard tunnel that carries nothing. */
+static bool test_needs_port_probe(const struct tunnel_tester *t, const struct tunnel_test *test)
+{
+	return test->kind == TUNNEL_ENCRYPTED && test->small_unanswered &&
+	       encryption_with(t->nets, test->request.to, NULL) == NET_WIREGUARD;
+}
+
 /*
  * Replaces the tests with those of a new round.
  *
  * A node that has traffic, or has just started, tests all its targets. An idle one tests one of
- * them now and then. A failed test is repeated in every round.
+ * them now and then. A failed test is repeated in every round. If it is encrypted, the other node
+ * then tests too, because port probes need the sockets of both.
  *
  * A node that is cut off receives no traffic, and so looks idle. In a large swarm the senders may
  * not test it for minutes, so it tests one target in every round itself.
@@ -347,7 +407,9 @@ static void tests_choose(struct tunnel_tester *t)
 		}
 		last = test_find(t, target->node, test.kind);
 		failed = last && test_has_failed(last);
-		full = failed || t->report.busy || !t->report.tested;
+		full = failed || t->report.busy || !t->report.tested ||
+		       (target->failing && test.kind == TUNNEL_ENCRYPTED);
+		test.probes_port = last && test_needs_port_probe(t, last);
 		test.request = probe_for(t->nets, target->node, t->channels[test.kind].size);
 		test.large_unanswered =
 			test.request.size &&
@@ -370,6 +432,9 @@ struct survey {
 	struct strs overlays[TUNNEL_KINDS];    /* the IDs of the overlays that are up */
 	struct channel channels[TUNNEL_KINDS]; /* as they should be; only new sockets are set */
 	bool needs_socket[TUNNEL_KINDS];
+	struct net_ip
+		port_ip; /* for the socket of port probes; its family is 0 if none is needed */
+	int port_fd;
 	uint64_t packets_sent; /* by all those overlays */
 };
 
@@ -410,6 +475,11 @@ static void survey_run(struct net_op *op)
 		c->size = MIN_OF(c->size, LIMIT_TUNNEL_PROBE);
 		if (s->needs_socket[kind])
 			channel_open(s, kind);
+	}
+	if (s->port_ip.family) {
+		const struct net_host host = net_transit_port_host(&op->host);
+
+		s->port_fd = tunnel_probe_open(&host, s->node, &s->port_ip, false, &op->job.err);
 	}
 }
 
@@ -454,6 +524,10 @@ static void survey_end(struct net_op *op)
 	t->report.kinds = t->report.used = 0;
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
 		channel_update(t, kind, s);
+	fd_close_at(&t->port_fd);
+	t->port_fd = s->port_fd;
+	if (t->channels[TUNNEL_ENCRYPTED].fd < 0 || !socket_watch(t, t->port_fd))
+		fd_close_at(&t->port_fd);
 	if (op->job.err.code && !t->open_failure_logged)
 		log_warn("%s", err_text(&op->job.err));
 	t->open_failure_logged = op->job.err.code;
@@ -479,6 +553,10 @@ static void survey_start(struct tunnel_tester *t)
 
 	s->op = (struct net_op){.run = survey_run, .end = survey_end};
 	memcpy(s->node, nets->node, sizeof s->node);
+	s->port_fd = -1;
+	LIST_EACH (test, &t->tests)
+		if (test_needs_port_probe(t, test))
+			s->port_ip = nets->data_ip;
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
 		if (net->up)
 			strs_add(&s->overlays[overlay_is_encrypted(net)], net->pub.id);
@@ -537,6 +615,7 @@ static void tester_clear(struct tunnel_tester *t)
 {
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
 		channel_close(&t->channels[kind]);
+	fd_close_at(&t->port_fd);
 	table_done(&tunnel_targets_table, &t->targets);
 	table_done(&tunnel_report_table, &t->report);
 	free(TAKE_PTR(t->tests.v));
@@ -574,6 +653,7 @@ void tunnel_tester_open(struct networks *nets)
 	t->nets = nets;
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
 		t->channels[kind].fd = t->channels[kind].diverted_fd = -1;
+	t->port_fd = -1;
 	t->epoll = epoll_create1(EPOLL_CLOEXEC);
 	networks_timer_open(nets, &t->timer);
 	if (t->epoll >= 0)

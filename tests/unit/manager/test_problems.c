@@ -388,6 +388,25 @@ static void an_encrypted_tunnel_is_named_by_its_cipher(void **state)
 	}
 }
 
+static void an_open_port_is_not_blamed_for_a_failed_tunnel(void **state)
+{
+	struct tunnel_loss to_n2 = {
+		.node = (char *)"n2", .kind = TUNNEL_ENCRYPTED, .confirmed = true};
+	struct tunnel_loss to_n1 = {.node = (char *)"n1", .kind = TUNNEL_ENCRYPTED};
+
+	node_add(c, "n2", 1000, 1000);
+	for (int i = 0; i < 2; i++) {
+		to_n1.port_open = i;
+		to_n2.port_open = !i;
+		tunnels_report("n1", 1u << TUNNEL_ENCRYPTED, &to_n2);
+		tunnels_report("n2", 1u << TUNNEL_ENCRYPTED, &to_n1);
+		assert_string_equal(found(), "!tunnel-blocked:");
+		assert_non_null(
+			strstr(list.problems.v[0].message, "WireGuard has no working session"));
+		assert_null(strstr(list.problems.v[0].advice, "Allow"));
+	}
+}
+
 static void only_two_managers_are_a_warning(void **state)
 {
 	for (unsigned i = 1; i <= 3; i++) {
@@ -650,6 +669,7 @@ int main(void)
 		CASE(a_confirmed_tunnel_failure_is_listed_once_for_its_pair),
 		CASE(a_tunnel_failure_names_the_direction_that_either_node_knows),
 		CASE(an_encrypted_tunnel_is_named_by_its_cipher),
+		CASE(an_open_port_is_not_blamed_for_a_failed_tunnel),
 		CASE(only_two_managers_are_a_warning),
 		CASE(a_duplicate_hostname_is_a_warning_and_names_both_ids),
 		CASE(a_problem_adds_the_id_to_a_duplicate_hostname),
