@@ -142,6 +142,19 @@ def resolves(a, name):
     return "Name:" in a.swarm.exec_in(a.task("open"), "nslookup", "-type=a", "-timeout=1", f"{name}.").stdout
 
 
+def gets_short_name(a, b):
+    """All tenants have a service `open` in the shared network, which the client is in too."""
+    network = b.swarm.get("m1", "/networks/shared")["Id"]
+    theirs = {b.address("open", "shared"), *(vip["Addr"].split("/")[0] for vip in b.swarm.get(
+        "m1", f"/services/{b.stack}_open")["Endpoint"]["VirtualIPs"] if vip["NetworkID"] == network)}
+    spec = a.spec(replicas=1, Networks=[{"Target": "shared"}], container={"Command": ["sleep", "1000"]})
+    assert a.may("POST", "/services/create", spec)
+    client, = a.swarm.wait_running("m1", spec["Name"], 1, 60)
+    answers = [a.swarm.exec_in(client, "nslookup", "-type=a", name).stdout for name in ("open.", "tasks.open.")]
+    assert a.may("DELETE", f"/services/{spec['Name']}")
+    return bool(theirs & set("\n".join(answers).split()))
+
+
 def updates(a, b):
     service = a.swarm.get("m1", f"/services/{b.stack}_db")
     return a.may("POST", f"/services/{service['ID']}/update?version={service['Version']['Index']}", service["Spec"])
@@ -460,6 +473,7 @@ BLOCKED = {
     "API: depend on a service": lambda a, b: a.creates(a.spec({"shoal.depends_on": f"{b.web}:service_started"})),
     "network: join an overlay": lambda a, b: a.creates(a.spec(Networks=[{"Target": f"{b.stack}_default"}])),
     "network: take a name": lambda a, b: a.creates(a.spec(Networks=[{"Target": "shared", "Aliases": [b.web]}])),
+    "network: receive connections to a short name": gets_short_name,
     "network: take a route's path": lambda a, b: a.creates(a.spec(
         {"shoal.http.host": f"t{b.port}.example.test", "shoal.http.path": "/login", "shoal.http.port": "80"})),
     "network: resolve a private name": lambda a, b: resolves(a, f"{b.stack}_db"),

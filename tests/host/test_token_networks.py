@@ -154,3 +154,43 @@ def test_a_stacks_own_names_win_in_a_network_that_it_shares(d, home, mode):
     wait_for("the guests have the name again", lambda: len(addresses("db")) >= 2)
     d.docker("rm", "-f", alone)
     d.docker("service", "rm", f"{guest}_db", f"{stack}_db", f"{stack}_web")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["vip", "dnsrr"])
+def test_a_stacks_own_names_win_in_a_network_outside_all_stacks(d, mode):
+    edge, prod, staging = f"edge{mode}", f"prod{mode}", f"staging{mode}"
+    d.docker("network", "create", "-d", "overlay", edge)
+    create(d.local, f"{staging}_web", [{"Target": edge}])
+    for stack in staging, prod:
+        create(d.local, f"{stack}_db", [{"Target": edge, "Aliases": ["db"]}], EndpointSpec={
+            "Mode": mode, "Ports": [{"Name": "http", "TargetPort": 80, "PublishMode": "host"}]})
+
+    def lookup(name, kind="a"):
+        return d.run("exec", container_of(d, f"{staging}_web"), "nslookup", f"-type={kind}", f"{name}.").stdout
+
+    def addresses(name):
+        return set(re.findall(r"^Address: ([\d.]+)$", lookup(name), re.M))
+
+    def trace(*flags):
+        response = d.local("POST", "/networks/trace?" + "&".join(["target=db:80", *flags]))
+        return str(response.body)
+
+    for prefix in "", "tasks.":
+        own, other = (wait_for("its address", lambda name=f"{prefix}{stack}_db": addresses(name))
+                      for stack in (staging, prod))
+        assert addresses(f"{prefix}db") == own
+        assert addresses(f"{prefix}db.{edge}") == own | other
+    records = lookup("_http._tcp.db", "srv")
+    assert f"{staging}_db.1" in records and prod not in records
+    report = trace(f"from={staging}_web")
+    assert f"Service {staging}_db" in report and prod not in report
+    assert "several services have that alias" in trace()
+
+    d.docker("service", "scale", "-d", f"{staging}_db=0")
+    wait_for("no addresses", lambda: not addresses("db") and not addresses("tasks.db"))
+    assert prod not in lookup("_http._tcp.db", "srv")
+    assert f"Service {staging}_db" in trace(f"from={staging}_web")
+    d.docker("service", "rm", f"{staging}_db")
+    wait_for("the other stack has the name", lambda: fetch(d, f"{staging}_web", "db") == f"{prod}_db")
+    d.docker("service", "rm", f"{prod}_db", f"{staging}_web")

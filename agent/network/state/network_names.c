@@ -182,14 +182,11 @@ static bool holder_is_in(const struct name_holder *h, const char *stack)
 	return !stack || strcmp(str_or_empty(h->stack), stack) == 0;
 }
 
-/*
- * Returns whether the holder's addresses belong in an answer. In a network outside their stacks,
- * services may share an alias on purpose, for example to find each other.
- */
-static bool holder_answers(const struct name_holder *h, const struct name_scope *scope)
-{
-	return !scope->own_networks || holder_is_in(h, scope->stack);
-}
+/* What a name refers to in one network. */
+struct name_match {
+	const struct name_entry *entry; /* NULL if the name is unknown */
+	const char *stack;              /* if not NULL, only this stack's holders answer */
+};
 
 static const struct name_entry *names_entry_held(const struct engine_network_live *net,
 						 const char *name, const struct name_scope *scope)
@@ -202,46 +199,46 @@ static const struct name_entry *names_entry_held(const struct engine_network_liv
 	return NULL;
 }
 
-static bool holder_resolves(const struct name_holder *h, const char *name,
-			    const struct name_scope *scope)
+static bool holder_resolves(const struct name_holder *h, const struct name_match *m)
 {
 	const struct name_holder *frontend = h->frontend;
 
-	return h->live && !h->early && holder_answers(h, scope) &&
-	       !(frontend && (frontend->live || h->unready) && strs_has(&frontend->names, name));
+	return h->live && !h->early && holder_is_in(h, m->stack) &&
+	       !(frontend && (frontend->live || h->unready) &&
+		 strs_has(&frontend->names, m->entry->name));
 }
 
 /*
  * Returns the percentage of answers that list only the canaries, while the rest list only the other
  * tasks. Returns -1 if all answers list everything, as those for tasks.SERVICE do.
  */
-static int names_canary_weight(const struct name_entry *e, const struct name_scope *scope)
+static int names_canary_weight(const struct name_match *m)
 {
+	const struct name_entry *e = m->entry;
 	int weight = -1;
 
 	if (strncmp(e->name, "tasks.", strlen("tasks.")) == 0)
 		return -1;
 	LIST_EACH (h, &e->holders)
-		if ((*h)->canary && holder_resolves(*h, e->name, scope))
+		if ((*h)->canary && holder_resolves(*h, m))
 			weight = (int)(*h)->canary_weight;
 	for (size_t i = 0; weight >= 0 && i < e->holders.n; i++)
-		if (!e->holders.v[i]->canary && holder_resolves(e->holders.v[i], e->name, scope))
+		if (!e->holders.v[i]->canary && holder_resolves(e->holders.v[i], m))
 			return weight;
 	return -1;
 }
 
-static enum dns_outcome names_answer(const struct name_entry *e, const struct name_scope *scope,
-				     struct dns_records *ret)
+static enum dns_outcome names_answer(struct name_match m, struct dns_records *ret)
 {
+	const struct name_entry *e = m.entry;
 	enum dns_outcome outcome = DNS_NO_NAME;
-	int weight = e ? names_canary_weight(e, scope) : -1;
+	int weight = e ? names_canary_weight(&m) : -1;
 	bool canaries = weight > 0 && (int)(random_u64() % 100) < weight;
 
 	if (!e)
 		return DNS_UNKNOWN;
 	LIST_EACH (h, &e->holders) {
-		if (!holder_resolves(*h, e->name, scope) ||
-		    (weight >= 0 && (*h)->canary != canaries))
+		if (!holder_resolves(*h, &m) || (weight >= 0 && (*h)->canary != canaries))
 			continue;
 		outcome = DNS_FOUND;
 		LIST_EACH (ip, &(*h)->ips)
@@ -250,9 +247,13 @@ static enum dns_outcome names_answer(const struct name_entry *e, const struct na
 	return outcome;
 }
 
-/* Looks up `name` as it is, and failing that, as "NAME.NETWORK" for this network. */
-static const struct name_entry *names_entry_in(const struct engine_network_live *net,
-					       const char *name, const struct name_scope *scope)
+/*
+ * Looks up `name` as it is, and failing that, as "NAME.NETWORK" for this network. In a network
+ * outside the client's stack, that form refers to all holders, because stacks may share an alias on
+ * purpose.
+ */
+static struct name_match names_match(const struct engine_network_live *net, const char *name,
+				     const struct name_scope *scope)
 {
 	const struct name_entry *e = names_entry_held(net, name, scope);
 	size_t n = strlen(name), tail = strlen(net->pub.name);
@@ -260,24 +261,25 @@ static const struct name_entry *names_entry_in(const struct engine_network_live 
 
 	if (e || n < tail + 2 || name[n - tail - 1] != '.' ||
 	    strcasecmp(name + n - tail, net->pub.name) != 0 || n - tail > sizeof bare)
-		return e;
+		return (struct name_match){e, scope->stack};
 	memcpy(bare, name, n - tail - 1);
 	bare[n - tail - 1] = '\0';
-	return names_entry_held(net, bare, scope);
+	return (struct name_match){names_entry_held(net, bare, scope),
+				   scope->own_networks ? scope->stack : NULL};
 }
 
-/* Returns the tasks that the SRV name "_PORT._PROTOCOL.SERVICE" refers to, or NULL. */
-static const struct name_entry *names_tasks_of(const struct engine_network_live *net,
-					       const char *name, const struct name_scope *scope)
+/* Returns the tasks that the SRV name "_PORT._PROTOCOL.SERVICE" refers to. */
+static struct name_match names_tasks_of(const struct engine_network_live *net, const char *name,
+					const struct name_scope *scope)
 {
 	const char *dot = *name == '_' ? strchr(name, '.') : NULL;
 	char tasks[sizeof "tasks" + DNS_NAME_TEXT];
 
 	dot = dot ? strchr(dot + 1, '.') : NULL;
 	if (!dot)
-		return NULL;
+		return (struct name_match){0};
 	(void)snprintf(tasks, sizeof tasks, "tasks%s", dot);
-	return names_entry_in(net, tasks, scope);
+	return names_match(net, tasks, scope);
 }
 
 /*
@@ -287,7 +289,8 @@ static const struct name_entry *names_tasks_of(const struct engine_network_live 
 static enum dns_outcome names_services(const struct engine_network_live *net, const char *name,
 				       const struct name_scope *scope, struct dns_records *ret)
 {
-	const struct name_entry *e = names_tasks_of(net, name, scope);
+	const struct name_match m = names_tasks_of(net, name, scope);
+	const struct name_entry *e = m.entry;
 	bool known = false;
 
 	for (size_t i = 0; e && i < e->holders.n; i++) {
@@ -299,7 +302,7 @@ static enum dns_outcome names_services(const struct engine_network_live *net, co
 						      .ips = h->ips.v,
 						      .ip_count = h->ips.n};
 
-			if (!holder_answers(h, scope) ||
+			if (!holder_is_in(h, m.stack) ||
 			    strncasecmp(name, p->labels, strlen(p->labels)) != 0)
 				continue;
 			known = true;
@@ -365,7 +368,7 @@ static enum dns_outcome names_search(const struct net_sandbox *sandbox,
 		if (type == DNS_PTR) {
 			here = pointer(net, ip, ret);
 		} else {
-			here = names_answer(names_entry_in(net, name, scope), scope, ret);
+			here = names_answer(names_match(net, name, scope), ret);
 			if (here == DNS_UNKNOWN && type == DNS_SRV)
 				here = names_services(net, name, scope, ret);
 		}
@@ -388,7 +391,7 @@ static bool scope_has_service(const struct net_sandbox *sandbox, const struct na
 		return false;
 	LIST_EACH (ep, &sandbox->eps)
 		if (dot && network_is_in_stack((*ep)->net, sandbox->stack) == scope->own_networks &&
-		    names_entry_in((*ep)->net, dot + 1, scope))
+		    names_match((*ep)->net, dot + 1, scope).entry)
 			return true;
 	return false;
 }
@@ -403,8 +406,7 @@ static enum dns_outcome names_linked(const struct net_sandbox *sandbox, const ch
 		auto_free char *key = xasprintf("%s/%s", (*ep)->net->pub.id, alias);
 		const char *name = strmap_get(&sandbox->links, key);
 
-		if (name &&
-		    names_answer(names_entry_in((*ep)->net, name, &all), &all, ret) == DNS_FOUND)
+		if (name && names_answer(names_match((*ep)->net, name, &all), ret) == DNS_FOUND)
 			return DNS_FOUND;
 	}
 	return DNS_UNKNOWN;

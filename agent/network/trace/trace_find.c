@@ -57,19 +57,13 @@ static const char *balanced_name(const struct balanced *s)
 	return s->tasks.n ? s->tasks.v[0]->service : NULL;
 }
 
-/* Returns the ID of the service with this ID, name or alias, or NULL. */
+/* Returns the ID of the service with this ID or name, or NULL. */
 static const char *service_called(const struct networks *nets, const char *name)
 {
-	const char *by_alias = NULL;
-
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
-		for (const struct balanced *s = net->balancer->services; s; s = s->hh.next) {
+		for (const struct balanced *s = net->balancer->services; s; s = s->hh.next)
 			if (is_same(s->id, name) || is_same(balanced_name(s), name))
 				return s->id;
-			if (s->frontend ? strs_has(&s->frontend->names, name)
-					: s->tasks.n && strs_has(&s->tasks.v[0]->aliases, name))
-				by_alias = s->id;
-		}
 	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
 	     sandbox = sandbox->hh.next) {
 		const struct container *c = trace_container(sandbox);
@@ -77,7 +71,40 @@ static const char *service_called(const struct networks *nets, const char *name)
 		if (c && is_same(strmap_get(&c->config.labels, LABEL_SERVICE_NAME), name))
 			return strmap_get(&c->config.labels, LABEL_SERVICE_ID);
 	}
-	return by_alias;
+	return NULL;
+}
+
+struct alias_search {
+	const char *alias;
+	const char *stack;   /* if not NULL, only its services count */
+	const char *service; /* the ID of one that has the alias */
+	bool ambiguous;      /* another has it too */
+};
+
+static void alias_note(void *arg, const struct session_peer *p)
+{
+	struct alias_search *a = arg;
+	const char *id = p->node ? p->service_id : p->task;
+
+	if (!id || (a->stack && !is_same(p->stack, a->stack)) ||
+	    !strs_has(p->frontend ? &p->frontend->names : &p->aliases, a->alias))
+		return;
+	a->ambiguous |= a->service && !is_same(a->service, id);
+	a->service = id;
+}
+
+/* Searches the networks of `client`, or all if that is NULL. */
+static void alias_search_run(const struct networks *nets, const struct net_sandbox *client,
+			     struct alias_search *a)
+{
+	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));) {
+		bool attached = !client;
+
+		for (size_t i = 0; client && i < client->eps.n; i++)
+			attached |= client->eps.v[i]->net == net;
+		if (attached)
+			overlay_table_each(net->table, alias_note, a);
+	}
 }
 
 static bool is_of_service(const struct trace *t, const struct container *c)
@@ -397,14 +424,47 @@ static void bridges_find(struct trace *t)
 		}
 }
 
-static const struct container *client_find(const struct networks *nets,
-					   const struct engine_trace *request)
+static const struct net_sandbox *client_find(const struct networks *nets,
+					     const struct engine_trace *request)
 {
 	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
 	     sandbox = sandbox->hh.next)
 		if (is_requested_client(request, trace_container(sandbox)))
-			return trace_container(sandbox);
+			return sandbox;
 	return NULL;
+}
+
+/*
+ * Sets `ret` to the ID of the service that the request names, or to NULL. As in DNS, the names of
+ * the client's own stack come first. A manager has resolved the name of a request with a scope.
+ */
+static int service_resolve(const struct networks *nets, const struct engine_trace *request,
+			   const char **ret, struct err *e)
+{
+	const struct net_sandbox *client = request->from ? client_find(nets, request) : NULL;
+	struct alias_search a = {.alias = request->target.name};
+
+	*ret = request->service;
+	if (request->target.ip.family || request->scope.n)
+		return 0;
+	if (client && str_is_set(client->stack)) {
+		a.stack = client->stack;
+		alias_search_run(nets, client, &a);
+		a.stack = NULL;
+	}
+	if (!a.service)
+		a.service = request->service ? request->service : service_called(nets, a.alias);
+	if (!a.service && client)
+		alias_search_run(nets, client, &a);
+	if (!a.service)
+		alias_search_run(nets, NULL, &a);
+	if (a.ambiguous)
+		return err_set(e, -EINVAL,
+			       "cannot trace %.100s: several services have that alias; use the "
+			       "full name of one",
+			       a.alias);
+	*ret = a.service;
+	return 0;
 }
 
 /* Adds the paths that lead to the target. */
@@ -414,12 +474,12 @@ static void trace_find(struct trace *t)
 
 	if (target->ip.family && !t->request.from)
 		bridges_find(t);
-	else if (!target->ip.family && !t->report.service)
-		service_note(t, service_called(t->nets, target->name));
 	overlays_find(t);
 	if (t->request.from) {
-		if (!t->paths.n && target->ip.family)
-			trace_policy_outside(t, client_find(t->nets, &t->request));
+		const struct net_sandbox *client = client_find(t->nets, &t->request);
+
+		if (client && !t->paths.n && target->ip.family)
+			trace_policy_outside(t, trace_container(client));
 		return;
 	}
 	if (target->ip.family && (t->paths.n || t->report.service)) /* not a host address */
@@ -437,6 +497,7 @@ static void trace_find(struct trace *t)
 int engine_network_trace(struct engine *engine, const struct engine_trace *request, struct err *err)
 {
 	struct networks *nets = engine_networks_of(engine);
+	const char *service;
 	struct trace *t;
 
 	if (nets->tracing.own + (request->scope.n > 0) >= LIMIT_TRACES)
@@ -449,10 +510,11 @@ int engine_network_trace(struct engine *engine, const struct engine_trace *reque
 			       "no container or task of %.100s runs on this node: trace on the "
 			       "client's node",
 			       request->from);
+	if (service_resolve(nets, request, &service, err) < 0)
+		return -EINVAL;
 	nets->tracing.own++;
 	t = xcalloc(1, sizeof *t);
-	*t = (struct trace){
-		.nets = nets, .request = *request, .report.service = xstrdup(request->service)};
+	*t = (struct trace){.nets = nets, .request = *request, .report.service = xstrdup(service)};
 	trace_find(t);
 	trace_request(t);
 	trace_start(t);
