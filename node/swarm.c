@@ -29,6 +29,7 @@
 #include "node/swarm_follow.h"
 #include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_routes.h"
 #include "node/swarm_listener.h"
 #include "node/swarm_lock.h"
 #include "node/swarm_request.h"
@@ -400,6 +401,7 @@ static void stop_manager(void *arg)
 	struct manager *m = s->manager;
 
 	swarm_agent_stop(s);
+	swarm_routes_stop(s); /* after the session, whose descriptions would start it again */
 	swarm_listener_close(s);
 	if (!m) {
 		stop_hub(s);
@@ -618,6 +620,7 @@ struct swarm *swarm_open(const struct swarm_config *config)
 	s->listener = swarm_listener_new(s);
 	s->follow = swarm_follow_new(s);
 	s->tunnel = swarm_tunnel_new();
+	s->routes = swarm_routes_new(s);
 	s->calls = swarm_calls_new(s);
 	s->clone = swarm_clone_new(s);
 	s->recovery = swarm_recovery_new();
@@ -657,6 +660,7 @@ void swarm_unref(struct swarm *s)
 	free(s->listener);
 	free(s->follow);
 	free(s->tunnel);
+	free(s->routes);
 	free(s->calls);
 	free(s->clone);
 	free(s->recovery);

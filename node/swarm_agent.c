@@ -45,6 +45,7 @@
 #include "node/swarm_follow.h"
 #include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_routes.h"
 #include "node/swarm_listener.h"
 #include "node/swarm_role.h"
 
@@ -147,6 +148,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
 	swarm_tunnel_describe(s, d);
+	swarm_routes_describe(s, &d->routes);
 	ret->data_addr = xstrdup(s->state.data_addr);
 	if (s->state.role == ROLE_MANAGER)
 		ret->manager_addr = xstrdup(s->state.advertise_addr);

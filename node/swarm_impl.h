@@ -62,6 +62,7 @@ struct swarm {
 	struct swarm_listener *listener;
 	struct swarm_follow *follow;
 	struct swarm_tunnel *tunnel;
+	struct swarm_routes *routes;
 	struct swarm_calls *calls;
 	struct swarm_clone *clone;
 	struct swarm_recovery *recovery;

@@ -5,6 +5,7 @@
 
 #include "base/addr.h"
 #include "base/limits/network/balancer.h"
+#include "base/limits/network/routes.h"
 #include "base/limits/network/tunnel.h"
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/report.h"
@@ -17,6 +18,7 @@
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
+#include "model/allocation/default_pools.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/status_codes.h"
 
@@ -159,9 +161,19 @@ static void description_take(struct node_description *to, const struct node_desc
 	struct tunnel_end *tunnel = reported->tunnel ? NULL : TAKE_PTR(to->tunnel);
 	uint32_t uplink_mtu = to->uplink_mtu;
 	struct generics offered = {0};
+	struct strs routes = {0};
 
+	/* Every host has a loopback route, so a node that reports none has yet to read them. */
+	if (!reported->routes.n) {
+		routes = to->routes;
+		to->routes = (struct strs){0};
+	}
 	table_done(&node_description_table, to);
 	table_copy(&node_description_table, to, reported);
+	if (!reported->routes.n) {
+		strs_done(&to->routes);
+		to->routes = routes;
+	}
 	if (!reported->tunnel)
 		to->tunnel = tunnel;
 	else if (!tunnel_end_is_valid(reported->tunnel))
@@ -180,6 +192,31 @@ static void description_take(struct node_description *to, const struct node_desc
 	to->resources.generic = offered;
 	while (to->task_devices.n > LIMIT_TASK_DEVICES)
 		free(to->task_devices.v[--to->task_devices.n]);
+}
+
+/*
+ * Drops the routes outside the swarm's address pools, so that a change of those, such as a new
+ * bridge network, writes nothing.
+ */
+static void routes_filter(const struct store *view, struct strs *routes)
+{
+	struct default_pools pools[2];
+	struct net_prefix route;
+	size_t kept = 0;
+
+	default_pools_of(store_cluster(view), AF_INET, &pools[0]);
+	default_pools_of(store_cluster(view), AF_INET6, &pools[1]);
+	for (size_t i = 0; i < routes->n; i++) {
+		char *text = TAKE_PTR(routes->v[i]);
+
+		if (kept < (size_t)2 * LIMIT_NODE_ROUTES && net_prefix_parse(text, &route) == 0 &&
+		    route.len >= LIMIT_ROUTE_BITS_MIN &&
+		    default_pools_find(&pools[route.ip.family == AF_INET6], &route))
+			routes->v[kept++] = text;
+		else
+			free(text);
+	}
+	routes->n = kept;
 }
 
 /* Returns whether nodes have all 2^`bits` numbers from `first` on, which is a multiple of that. */
@@ -254,6 +291,7 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		str_set(&n->manager->addr, r->manager_addr);
 	if (r->description) {
 		description_take(&n->description, r->description);
+		routes_filter(c->view, &n->description.routes);
 		control_node_volumes(c, n);
 		n->host = r->host;
 		n->foreign = false;

@@ -80,10 +80,16 @@ void subnet_set_remove(struct subnet_set *set, const struct net_prefix *subnet)
 bool subnet_set_overlaps(const struct subnet_set *set, const struct net_prefix *subnet,
 			 struct net_prefix *ret)
 {
+	return subnet_set_overlaps_from(set, subnet, 0, ret);
+}
+
+bool subnet_set_overlaps_from(const struct subnet_set *set, const struct net_prefix *subnet,
+			      unsigned min_len, struct net_prefix *ret)
+{
 	const struct subnet_node *n = set->roots[subnet->ip.family == AF_INET6];
 	struct net_prefix at = {.ip.family = subnet->ip.family};
 
-	for (; n && !n->members; at.len++) {
+	for (; n && (!n->members || at.len < min_len); at.len++) {
 		unsigned bit = at.len < subnet->len ? ip_bit(&subnet->ip, at.len) : !n->child[0];
 
 		ip_bit_set(&at.ip, at.len, bit);

@@ -23,6 +23,9 @@ void subnet_set_remove(struct subnet_set *set, const struct net_prefix *subnet);
 /* Returns whether a member overlaps `subnet`, and sets `ret` to such a member. */
 bool subnet_set_overlaps(const struct subnet_set *set, const struct net_prefix *subnet,
 			 struct net_prefix *ret);
+/* Like subnet_set_overlaps(), but ignores members with a prefix length below `min_len`. */
+bool subnet_set_overlaps_from(const struct subnet_set *set, const struct net_prefix *subnet,
+			      unsigned min_len, struct net_prefix *ret);
 /*
  * Finds a subnet of prefix length `len` in `pools` that overlaps no member. Within a pool, the
  * search starts after `after`, which may be NULL, and wraps around. Returns false if there is none.

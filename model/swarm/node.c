@@ -71,6 +71,7 @@ static const struct field node_description_fields[] = {
 	FIELD_U32(T, 30, uplink_mtu, "UplinkMTU", FIELD_OMIT),
 	FIELD_STR(T, 31, tunnel_source, "TunnelSource", FIELD_OMIT),
 	FIELD_STR(T, 32, peer_addr, NULL, 0),
+	FIELD_STRS(T, 35, routes, NULL, 0),
 	FIELD_PTR(T, 40, volumes, NULL, 0, sticky_volumes),
 	FIELD_PTR(T, 50, proxy, NULL, 0, proxy_status), /* its error may name any stack */
 	FIELD_STRS(T, 51, missing_files, NULL, 0),

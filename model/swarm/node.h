@@ -70,6 +70,7 @@ struct node_description {
 	bool disk_full;            /* new tasks may not fit, so they prefer other nodes */
 	uint32_t uplink_mtu;       /* of its tunnels' interface; 0 from earlier releases */
 	char *tunnel_source;       /* the local address of its tunnels, if it is behind NAT */
+	struct strs routes;        /* CIDR: the subnets that its host has routes to */
 	char *peer_addr; /* where a worker accepts other nodes, unless that is the default */
 	/* NULL means unchanged. Only older leaders store it here; see struct node_volumes. */
 	struct sticky_volumes *volumes;

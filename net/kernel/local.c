@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/limits/network/network.h"
+#include "base/limits/network/routes.h"
 #include "base/table/table.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
@@ -91,6 +92,7 @@ static bool is_taken(const struct rtmsg *rt)
 struct route_reader {
 	void (*take)(void *arg, const struct local_route *r);
 	void *arg;
+	bool local; /* also pass the routes to the host's own addresses */
 };
 
 static int take_route(void *arg, const struct nlmsghdr *m)
@@ -102,8 +104,8 @@ static int take_route(void *arg, const struct nlmsghdr *m)
 
 	if (m == NULL)
 		reader->take(reader->arg, NULL);
-	if (!rt || !is_taken(rt) || (rt->rtm_flags & RTM_F_CLONED) ||
-	    net_ip_size(rt->rtm_family) == 0)
+	if (!rt || !(is_taken(rt) || (reader->local && rt->rtm_type == RTN_LOCAL)) ||
+	    (rt->rtm_flags & RTM_F_CLONED) || net_ip_size(rt->rtm_family) == 0)
 		return 0;
 	r.index = (int)nl_u32(a[RTA_OIF]);
 	r.to.ip = nl_ip(a[RTA_DST]);
@@ -308,7 +310,8 @@ int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *
 	if (rc == 0)
 		rc = local_read(h, &l, e);
 	if (rc == 0)
-		rc = read_routes(h, (struct route_reader){subnets_take_route, &s}, e);
+		rc = read_routes(h, (struct route_reader){.take = subnets_take_route, .arg = &s},
+				 e);
 	if (rc < 0) {
 		free(s.list.v);
 		return rc;
@@ -319,6 +322,51 @@ int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *
 	*ret_n = subnets_unique(s.list.v, s.list.n);
 	*ret = s.list.v;
 	return 0;
+}
+
+/* Widens the subnets to at most `len` bits, removes duplicates and returns the new count. */
+static size_t subnets_widen(struct net_prefix *v, size_t n, uint8_t len)
+{
+	for (size_t i = 0; i < n; i++)
+		v[i] = net_prefix_subnet(&(struct net_prefix){v[i].ip, MIN_OF(v[i].len, len)});
+	return subnets_unique(v, n);
+}
+
+/* Appends the family's subnets to `ret`, and widens them until they are few enough. */
+static void subnets_summarize(const struct subnets *s, uint8_t family, struct subnets *ret)
+{
+	auto_free struct net_prefix *v = xcalloc(s->list.n + 1, sizeof *v);
+	uint8_t len = (uint8_t)(8 * net_ip_size(family));
+	size_t n = 0;
+
+	LIST_EACH (p, &s->list)
+		if (p->ip.family == family && p->len >= LIMIT_ROUTE_BITS_MIN)
+			v[n++] = *p;
+	n = subnets_unique(v, n);
+	while (n > LIMIT_NODE_ROUTES)
+		n = subnets_widen(v, n, --len);
+	for (size_t i = 0; i < n; i++)
+		*LIST_ADD(&ret->list) = v[i];
+}
+
+/* This is polled, so it avoids listing the links, of which each container adds one. */
+int net_routed_subnets(struct net_prefix **ret, size_t *ret_n, struct err *e)
+{
+	const struct net_host host = {.netns_fd = -1};
+	const struct local no_links = {0};
+	struct subnets all = {.host = &host, .local = &no_links}, summary = {0};
+	int rc = read_routes(
+		&host,
+		(struct route_reader){.take = subnets_take_route, .arg = &all, .local = true}, e);
+
+	if (rc == 0) {
+		subnets_summarize(&all, AF_INET, &summary);
+		subnets_summarize(&all, AF_INET6, &summary);
+		*ret = summary.list.v;
+		*ret_n = summary.list.n;
+	}
+	free(all.list.v);
+	return rc;
 }
 
 static void foreign_add(struct net_foreigns *all, const struct link *link, struct net_ip ip)
@@ -364,7 +412,7 @@ static void default_take_route(void *arg, const struct local_route *r)
 static int default_index(const struct net_host *h, struct err *e)
 {
 	struct local_route best = {0};
-	int rc = read_routes(h, (struct route_reader){default_take_route, &best}, e);
+	int rc = read_routes(h, (struct route_reader){.take = default_take_route, .arg = &best}, e);
 
 	return rc < 0 ? rc : best.index;
 }
@@ -437,7 +485,7 @@ int net_external_addresses(struct net_link_addresses *ret, char ret_uplink[NET_I
 	auto_local l = {0};
 	struct link link = {0};
 	int rc = read_routes(&(struct net_host){.netns_fd = -1},
-			     (struct route_reader){default_take_route, &uplink}, e);
+			     (struct route_reader){.take = default_take_route, .arg = &uplink}, e);
 
 	*ret_uplink = '\0';
 	if (rc == 0)

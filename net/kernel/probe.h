@@ -63,6 +63,12 @@ bool net_forwards6(void);
  */
 int net_host_subnets(const struct net_host *h, struct net_prefix **ret, size_t *ret_n,
 		     struct err *e);
+/*
+ * Lists the addresses and routes of this network namespace, including those of our bridges, but no
+ * default routes. A family with more than LIMIT_NODE_ROUTES gets fewer, wider subnets. The caller
+ * frees *ret.
+ */
+int net_routed_subnets(struct net_prefix **ret, size_t *ret_n, struct err *e);
 
 /* A bridge that Shoal did not create. It has one entry, plus one for each of its addresses. */
 struct net_foreign {

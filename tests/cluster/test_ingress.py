@@ -80,7 +80,7 @@ def test_init_creates_it_and_prune_leaves_it(make_cluster):
     shoal(swarm, "swarm", "init")
     seen = swarm.get("m1", "/networks/ingress")
     assert (seen["Ingress"], seen["Driver"], seen["Scope"], seen["Attachable"]) == (True, "overlay", "swarm", False)
-    assert seen["IPAM"]["Config"] == [{"Subnet": "10.0.0.0/24", "Gateway": "10.0.0.1"}]
+    assert seen["IPAM"]["Config"] == [{"Subnet": "10.248.0.0/24", "Gateway": "10.248.0.1"}]
     assert not swarm.ask("m1", "POST", "/networks/prune")["NetworksDeleted"]
     assert not swarm.get("m1", "/networks", dangling="true")
 

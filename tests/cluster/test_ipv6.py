@@ -215,7 +215,7 @@ def test_networks_that_cannot_work_are_refused(swarm):
 def test_pools_and_hosts_with_both_families(make_cluster):
     swarm = make_cluster(1, 2, formed=False, family="both")
     most = 64  # LIMIT_DEFAULT_POOLS
-    pools = ["10.199.255.0/24", "10.200.0.0/22", "fd00:aa::/56"] + [f"10.{i}.0.0/16" for i in range(most - 3)]
+    pools = ["10.199.255.0/24", "10.200.0.0/22", "fd00:aa::/56"] + [f"10.200.{i}.0/24" for i in range(4, most + 1)]
     for bad, text in [(["fd00::/80"], "too small for a /64"), (["10.1.0.0/25"], "too small for a /24"),
                       (["10.1.0.0"], "invalid"), (pools + ["10.99.0.0/16"], f"more than {most}")]:
         with pytest.raises(Refused, match=f"400: .*{text}"):

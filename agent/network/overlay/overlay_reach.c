@@ -12,10 +12,9 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
+#include "base/limits/network/routes.h"
 #include "model/wire/session.h"
 #include "net/balance/mesh.h"
-
-#define ROUTE_BITS_MIN 8 /* wider routes, such as those of VPNs, act as default routes */
 
 static bool reach_overlaps(const struct engine_network_live *net, const struct net_prefix *with)
 {
@@ -34,7 +33,7 @@ static const struct net_prefix *reach_hidden(const struct engine_network_live *n
 	const struct network_warnings *w = &net->nets->warnings;
 
 	for (size_t i = 0; i < w->n_routes; i++)
-		if (w->routes[i].len >= ROUTE_BITS_MIN && reach_overlaps(net, &w->routes[i]))
+		if (w->routes[i].len >= LIMIT_ROUTE_BITS_MIN && reach_overlaps(net, &w->routes[i]))
 			return &w->routes[i];
 	for (size_t i = 0; out && i < ARRAY_LEN(out->gateway); i++)
 		if (reach_overlaps(net, &out->gateway[i]))

@@ -296,6 +296,7 @@ static void allocator_end(struct controller *controller)
 	HASH_ITER (hh, c->blocked, b, next_b)
 		blocked_free(c, b);
 	subnet_set_done(&c->subnets);
+	subnet_set_done(&c->routes);
 	numbers_clear(&c->vnis);
 	numbers_clear(&c->ports);
 	idset_done(&c->dirty_networks);
@@ -340,9 +341,12 @@ static void cursors_restore(struct controller *controller, const struct store *s
 static void allocator_node_event(struct controller *controller, const struct store *s,
 				 const struct node *old, const struct node *cur)
 {
+	struct controller_allocator *c =
+		container_of(controller, struct controller_allocator, controller);
+
 	alloc_registration_node_event(controller, s, old, cur);
-	alloc_ingress_node_event(container_of(controller, struct controller_allocator, controller),
-				 old, cur);
+	alloc_network_node_event(c, old, cur);
+	alloc_ingress_node_event(c, old, cur);
 }
 
 static const struct controller_class allocator_class = {
@@ -350,7 +354,7 @@ static const struct controller_class allocator_class = {
 	.size = sizeof(struct controller_allocator),
 	.init = allocator_begin,
 	.done = allocator_end,
-	.derives = {KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_REGISTRATION},
+	.derives = {KIND_NODE, KIND_NETWORK, KIND_SERVICE, KIND_TASK, KIND_REGISTRATION},
 	.derived = cursors_restore,
 	.network = alloc_network_event,
 	.service = alloc_service_event,

@@ -68,6 +68,7 @@ struct controller_allocator {
 	struct alloc_number *ports; /* ingress ports, keyed by protocol << 16 | port */
 	bool ports_full[PROTOCOLS]; /* no dynamic port was free, and none was released since */
 	struct subnet_set subnets;  /* in use and not movable, including `new_subnets` */
+	struct subnet_set routes;   /* of all nodes */
 	uint32_t next_vni;
 	uint32_t next_port[PROTOCOLS];
 	struct net_prefix last_subnet[2]; /* IPv4 and IPv6; family 0 if none yet */
@@ -138,6 +139,8 @@ int alloc_network_missing(const struct controller_allocator *c, const struct sto
 struct alloc_network *alloc_network_find(const struct controller_allocator *c, const char *id);
 void alloc_network_event(struct controller *controller, const struct store *s,
 			 const struct network *old, const struct network *cur);
+void alloc_network_node_event(struct controller_allocator *c, const struct node *old,
+			      const struct node *cur);
 void alloc_network_free(struct controller_allocator *c, struct alloc_network *n);
 /* Makes round-robin subnet allocation continue after this network's subnets. */
 void alloc_network_cursor_set(struct controller_allocator *c, const struct network *net);

@@ -186,9 +186,39 @@ void alloc_subnets_unmark(struct controller_allocator *c, size_t from)
 		subnet_set_remove(&c->subnets, &c->new_subnets[--c->n_new_subnets]);
 }
 
-/* What a new subnet should not overlap, although no network has a claim to it. */
+/* Adds a node's routes to the allocator's set, or removes them. `n` may be NULL. */
+static void routes_hold(struct controller_allocator *c, const struct node *n, bool hold)
+{
+	struct net_prefix route;
+
+	if (n)
+		STRS_EACH (text, &n->description.routes)
+			if (net_prefix_parse(text, &route) == 0)
+				(hold ? subnet_set_add : subnet_set_remove)(&c->routes, &route);
+}
+
+static bool routes_equal(const struct strs *a, const struct strs *b)
+{
+	for (size_t i = 0; a->n == b->n && i < a->n; i++)
+		if (strcmp(a->v[i], b->v[i]) != 0)
+			return false;
+	return a->n == b->n;
+}
+
+void alloc_network_node_event(struct controller_allocator *c, const struct node *old,
+			      const struct node *cur)
+{
+	if (old && cur && routes_equal(&old->description.routes, &cur->description.routes))
+		return;
+	routes_hold(c, old, false);
+	routes_hold(c, cur, true);
+	c->freed |= old && old->description.routes.n;
+}
+
+/* What a new subnet should not overlap, besides routes, although no network has a claim to it. */
 struct alloc_excluded {
-	const struct store *store;      /* containers cannot reach a node inside their own subnet */
+	/* containers cannot reach a node inside their own subnet; may be NULL */
+	const struct store *store;
 	const struct network *ingress;  /* may be NULL */
 	const struct net_prefix *first; /* the subnet that is kept for that network; may be NULL */
 };
@@ -205,26 +235,47 @@ static bool subnet_is_excluded(const struct alloc_excluded *x, const struct net_
 			return true;
 	*ret = *subnet;
 	return (x->first && net_prefix_overlap(x->first, subnet)) ||
-	       store_range_count(x->store, &nodes) > 0;
+	       (x->store && store_range_count(x->store, &nodes) > 0);
 }
 
-/* Finds a free subnet that is not excluded. The set holds the skipped prefixes meanwhile. */
+/*
+ * Returns whether `subnet` overlaps a node's route, and sets `ret` to that route. Unless `within`
+ * is NULL, only routes to a part of the subnet's pool in it count.
+ */
+static bool subnet_is_routed(const struct controller_allocator *c,
+			     const struct default_pools *within, const struct net_prefix *subnet,
+			     struct net_prefix *ret)
+{
+	const struct net_prefix *pool = within ? default_pools_find(within, subnet) : NULL;
+
+	return subnet_set_overlaps_from(&c->routes, subnet, pool ? pool->len + 1u : 0, ret);
+}
+
+/*
+ * Finds a free subnet that is neither excluded nor routed. If there is none, routes to a whole
+ * reserved pool are ignored. The set holds the skipped prefixes meanwhile.
+ */
 static bool subnet_allowed_next(struct controller_allocator *c, const struct alloc_excluded *x,
 				const struct default_pools *pools, uint8_t len,
 				const struct net_prefix *after, struct net_prefix *ret)
 {
-	LIST_OF(struct net_prefix) skipped = {0};
-	struct net_prefix skip;
-	bool found;
+	bool found = false;
 
-	while ((found = subnet_set_next(&c->subnets, pools->v, pools->n, len, after, ret)) &&
-	       subnet_is_excluded(x, ret, &skip)) {
-		subnet_set_add(&c->subnets, &skip);
-		*LIST_ADD(&skipped) = skip;
+	for (int pass = 0; !found && pass <= pools->reserved; pass++) {
+		LIST_OF(struct net_prefix) skipped = {0};
+		struct net_prefix skip;
+
+		while ((found = subnet_set_next(&c->subnets, pools->v, pools->n, len, after,
+						ret)) &&
+		       (subnet_is_routed(c, pass ? pools : NULL, ret, &skip) ||
+			subnet_is_excluded(x, ret, &skip))) {
+			subnet_set_add(&c->subnets, &skip);
+			*LIST_ADD(&skipped) = skip;
+		}
+		LIST_EACH (p, &skipped)
+			subnet_set_remove(&c->subnets, p);
+		free(skipped.v);
 	}
-	LIST_EACH (p, &skipped)
-		subnet_set_remove(&c->subnets, p);
-	free(skipped.v);
 	return found;
 }
 
@@ -251,15 +302,23 @@ static int alloc_network_subnet_choose(struct controller_allocator *c, const str
 	const struct net_prefix *after = ingress ? NULL : alloc_subnet_last(c, family);
 	struct alloc_excluded excluded = {.store = s, .ingress = store_network(s, c->ingress)};
 	struct default_pools pools;
-	struct net_prefix first;
+	struct net_prefix first, unused, route;
+	char text[NET_PREFIX_TEXT];
 
 	default_pools_of(store_cluster(s), family, &pools);
 	first = (struct net_prefix){pools.v[0].ip, pools.len};
 	if (!ingress)
 		excluded.first = &first;
 	if (subnet_allowed_next(c, &excluded, &pools, pools.len, after, ret) ||
-	    subnet_set_next(&c->subnets, pools.v, pools.n, pools.len, after, ret))
+	    subnet_allowed_next(c, &(struct alloc_excluded){0}, &pools, pools.len, after, ret))
 		return 0;
+	if (subnet_set_next(&c->subnets, pools.v, pools.n, pools.len, after, &unused) &&
+	    subnet_is_routed(c, NULL, &unused, &route))
+		return err_set(
+			e, -ENOSPC,
+			"every free /%u subnet in the swarm's address pools overlaps a route "
+			"of a node, such as %s: specify a subnet for this network",
+			pools.len, net_prefix_format(&route, text));
 	return err_set(e, -ENOSPC,
 		       "no free /%u subnet is left in the swarm's address pools: remove unused "
 		       "networks, or specify a subnet for this one",

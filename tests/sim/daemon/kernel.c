@@ -121,6 +121,13 @@ int net_uplink_mtu(const struct net_host *unused, const struct net_ip *ip, unsig
 	return 0;
 }
 
+int net_routed_subnets(struct net_prefix **ret, size_t *ret_n, struct err *e)
+{
+	*ret = NULL;
+	*ret_n = 0;
+	return 0;
+}
+
 int __wrap_swarm_address_towards(const char *address, char **ret, struct err *e);
 int __wrap_swarm_address_towards(const char *address, char **ret, struct err *e)
 {

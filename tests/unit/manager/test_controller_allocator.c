@@ -25,19 +25,19 @@ static void networks_get_ids_and_subnets(void **state)
 	network_add(c, "c", NULL);
 	(void)controllers_quiet(c);
 	assert_int_equal(net(c, "a")->vni, 4096);
-	/* 10.0.0.0/24 is reserved for the ingress network. */
-	assert_string_equal(net(c, "a")->ipam.config.v[0].subnet, "10.0.1.0/24");
-	assert_string_equal(net(c, "a")->ipam.config.v[0].gateway, "10.0.1.1");
+	/* 10.248.0.0/24 is reserved for the ingress network. */
+	assert_string_equal(net(c, "a")->ipam.config.v[0].subnet, "10.248.1.0/24");
+	assert_string_equal(net(c, "a")->ipam.config.v[0].gateway, "10.248.1.1");
 	assert_string_equal(net(c, "b")->ipam.config.v[0].subnet, "192.168.5.0/24");
 	assert_string_equal(net(c, "b")->ipam.config.v[0].gateway, "192.168.5.1");
-	assert_string_equal(net(c, "c")->ipam.config.v[0].subnet, "10.0.2.0/24");
+	assert_string_equal(net(c, "c")->ipam.config.v[0].subnet, "10.248.2.0/24");
 	controllers_delete(c, KIND_NETWORK, "a");
 	controllers_reset(c);
 	network_add(c, "d", NULL);
 	(void)controllers_quiet(c);
 	/* Freed IDs and subnets are reused last. */
 	assert_int_equal(net(c, "d")->vni, 4099);
-	assert_string_equal(net(c, "d")->ipam.config.v[0].subnet, "10.0.3.0/24");
+	assert_string_equal(net(c, "d")->ipam.config.v[0].subnet, "10.248.3.0/24");
 	controllers_free(c);
 }
 
@@ -76,6 +76,77 @@ static void pools_of_the_cluster_and_their_end(void **state)
 	controllers_free(c);
 }
 
+/* Replaces a node's routes with those in the NULL-terminated list. */
+static void routes_set(struct controllers *c, const char *id, const char *const *routes)
+{
+	struct node *n = controllers_edit(c, KIND_NODE, id);
+
+	strs_done(&n->description.routes);
+	for (; *routes; routes++)
+		strs_add(&n->description.routes, *routes);
+	controllers_update(c, n);
+}
+#define ROUTES(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+static const char *subnet_allocate(struct controllers *c, const char *id)
+{
+	network_add(c, id, NULL);
+	(void)controllers_quiet(c);
+	return net(c, id)->vni ? net(c, id)->ipam.config.v[0].subnet : "none";
+}
+
+static void subnets_avoid_the_routes_of_all_nodes(void **state)
+{
+	struct controllers *c = one_node();
+	struct service *s = service_make(c, "web", 1);
+
+	node_add(c, "n2", 0, 0);
+	routes_set(c, "n1", ROUTES("10.248.1.9/32"));
+	routes_set(c, "n2", ROUTES("10.248.1.9/32", "10.248.2.0/23"));
+	assert_string_equal(subnet_allocate(c, "a"), "10.248.4.0/24");
+	routes_set(c, "n2", ROUTES("10.128.0.0/9", "10.0.0.0/16"));
+	controllers_reset(c);
+	assert_string_equal(subnet_allocate(c, "b"), "10.1.0.0/24");
+	routes_set(c, "n2", ROUTES("10.0.0.0/8"));
+	assert_string_equal(subnet_allocate(c, "c"), "172.16.0.0/24");
+	routes_set(c, "n1", ROUTES("172.16.0.0/12"));
+	assert_string_equal(subnet_allocate(c, "d"), "192.168.128.0/24");
+	routes_set(c, "n2", ROUTES("10.0.0.0/8", "192.168.0.0/16"));
+	assert_string_equal(subnet_allocate(c, "e"), "none");
+	service_attach(s, "e");
+	service_add(c, s);
+	(void)controllers_settle(c);
+	assert_non_null(strstr(task_in(c, "web", 1)->status.err,
+			       "overlaps a route of a node, such as 10.0.0.0/8"));
+	controllers_delete(c, KIND_NODE, "n2");
+	controllers_pass(c, NS_PER_SEC);
+	assert_running(c, "web", 1);
+	assert_string_equal(net(c, "a")->ipam.config.v[0].subnet, "10.248.4.0/24");
+	controllers_free(c);
+}
+
+static void a_configured_pool_inside_a_route_is_used_last(void **state)
+{
+	struct controllers *c = one_node();
+	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
+	struct changes batch;
+
+	cluster->spec.name = xstrdup("default");
+	strs_add(&cluster->default_pools, "10.20.0.0/22");
+	strs_add(&cluster->default_pools, "172.30.0.0/24");
+	changes_init(&batch);
+	changes_create(&batch, &cluster->o);
+	controllers_apply(c, &batch);
+	node_add(c, "n2", 0, 0);
+	routes_set(c, "n1", ROUTES("10.0.0.0/8"));
+	routes_set(c, "n2", ROUTES("10.20.1.0/25", "10.20.3.0/24"));
+	assert_string_equal(subnet_allocate(c, "a"), "172.30.0.0/24");
+	assert_string_equal(subnet_allocate(c, "b"), "10.20.2.0/24");
+	assert_string_equal(subnet_allocate(c, "c"), "10.20.0.0/24");
+	assert_string_equal(subnet_allocate(c, "d"), "none");
+	controllers_free(c);
+}
+
 static void the_ingress_network_gets_the_first_subnet(void **state)
 {
 	struct controllers *c = one_node();
@@ -91,7 +162,7 @@ static void the_ingress_network_gets_the_first_subnet(void **state)
 	service_publish(s, 80, 8080);
 	service_add(c, s);
 	(void)controllers_quiet(c);
-	assert_string_equal(net(c, "ingress")->ipam.config.v[0].subnet, "10.0.0.0/24");
+	assert_string_equal(net(c, "ingress")->ipam.config.v[0].subnet, "10.248.0.0/24");
 	assert_int_equal(store_service(c->store, "web")->endpoint.vips.n, 1);
 	assert_string_equal(task_in(c, "web", 1)->ingress->network, "ingress");
 	controllers_free(c);
@@ -116,7 +187,7 @@ static void tasks_and_services_get_addresses(void **state)
 	assert_int_equal(t->networks.n, 2);
 	assert_string_equal(t->networks.v[1].network, "b");
 	assert_int_equal(t->networks.v[1].addresses.n, 1);
-	assert_non_null(strstr(t->networks.v[1].addresses.v[0], "10.0.2."));
+	assert_non_null(strstr(t->networks.v[1].addresses.v[0], "10.248.2."));
 	assert_non_null(strstr(t->networks.v[1].addresses.v[0], "/24"));
 	controllers_free(c);
 }
@@ -428,6 +499,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(networks_get_ids_and_subnets),
 		TEST(pools_of_the_cluster_and_their_end),
+		TEST(subnets_avoid_the_routes_of_all_nodes),
+		TEST(a_configured_pool_inside_a_route_is_used_last),
 		TEST(the_ingress_network_gets_the_first_subnet),
 		TEST(tasks_and_services_get_addresses),
 		TEST(names_alone_need_no_virtual_address),

@@ -130,7 +130,7 @@ static void the_last_upgrade_adds_it_and_replaces_no_task(void **state)
 
 	node_set(c, "m2", ROLE_MANAGER, FEATURE_LEVEL);
 	node_set(c, "w3", ROLE_WORKER, FEATURE_NETWORKING);
-	network_add(c, "ingress", "10.0.0.0/24");
+	network_add(c, "ingress", "10.248.0.0/24");
 	published_add(c, "web", 3);
 	assert_int_equal(addresses_count(c), 0);
 	assert_null(store_ingress(c->store));
@@ -143,7 +143,7 @@ static void the_last_upgrade_adds_it_and_replaces_no_task(void **state)
 	assert_string_equal(task_in(c, "web", 1)->o.id, task);
 	assert_int_equal(task_in(c, "web", 1)->networks.n, 0);
 	assert_string_equal(store_ingress(c->store)->spec.name, "shoal_ingress");
-	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.0.1.0/24");
+	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.248.1.0/24");
 	assert_int_equal(store_cluster(c->store)->feature_level, FEATURE_INGRESS);
 	assert_true(inventory_digest(c->store) == digest);
 	controllers_free(c);
@@ -155,7 +155,7 @@ static void a_removed_one_stays_removed(void **state)
 	struct service *s = service_make(c, "web", 1);
 	uint64_t digest = inventory_digest(c->store);
 
-	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.0.0.0/24");
+	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.248.0.0/24");
 	network_remove(c, store_ingress(c->store)->o.id);
 	controllers_reset(c);
 	controllers_pass(c, 10 * NS_PER_SEC);
@@ -197,15 +197,15 @@ static void it_grows_and_gives_way(void **state)
 	assert_int_equal(addresses_count(c), 801);
 	assert_running(c, "web", 800);
 	assert_int_equal(store_ingress(c->store)->ipam.config.n, 3);
-	assert_string_equal(subnet_of(store_ingress(c->store), 2), "10.0.4.0/22");
+	assert_string_equal(subnet_of(store_ingress(c->store), 2), "10.248.4.0/22");
 	network_add(c, "a", NULL);
 	network_add(c, "b", NULL);
-	network_add(c, "small", "10.0.0.0/25");
+	network_add(c, "small", "10.248.0.0/25");
 	assert_int_equal(addresses_count(c), 801);
-	assert_string_equal(subnet_of(store_network(c->store, "a"), 0), "10.0.1.0/24");
-	assert_string_equal(subnet_of(store_network(c->store, "b"), 0), "10.0.8.0/24");
-	assert_string_equal(subnet_of(store_network(c->store, "small"), 0), "10.0.0.0/25");
-	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.0.2.0/23");
+	assert_string_equal(subnet_of(store_network(c->store, "a"), 0), "10.248.1.0/24");
+	assert_string_equal(subnet_of(store_network(c->store, "b"), 0), "10.248.8.0/24");
+	assert_string_equal(subnet_of(store_network(c->store, "small"), 0), "10.248.0.0/25");
+	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.248.2.0/23");
 	assert_int_equal(store_service_task_count(c->store, "web"), 800);
 	controllers_free(c);
 }

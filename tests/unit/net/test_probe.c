@@ -5,7 +5,9 @@
 
 #include "base/clock.h"
 #include "base/limits/network/network.h"
+#include "base/limits/network/routes.h"
 #include "net/bridge/bridge.h"
+#include "net/kernel/netns.h"
 #include "net/kernel/probe.h"
 
 static struct net_host host_new(void)
@@ -71,6 +73,43 @@ static void routes_add(const struct net_host *h, const char *first, unsigned n)
 		  "seq 0 %u | awk '{ print \"route add %s.\" int($1 / 256) \".\" $1 %% 256, "
 		  "\"via 192.0.2.2\" }' | ip -batch -",
 		  n - 1, first);
+}
+
+static size_t routed_read(const struct net_host *h, struct net_prefix **all)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	struct err e = ERR_INIT;
+	size_t n = 0, ipv4 = 0;
+
+	free(TAKE_PTR(*all));
+	assert_ok(netns_enter(&visit, h->netns_fd, &e), &e);
+	assert_ok(net_routed_subnets(all, &n, &e), &e);
+	while (ipv4 < n && (*all)[ipv4].ip.family == AF_INET)
+		ipv4++;
+	return ipv4;
+}
+
+static void too_many_routed_subnets_are_merged(void **state)
+{
+	struct net_host h = host_new();
+	int far = world_netns();
+	auto_free struct net_prefix *all = NULL;
+	size_t n;
+
+	world_wire(h.netns_fd, far, "192.0.2", 1500);
+	world_run(h.netns_fd, "ip route add 128.0.0.0/1 via 192.0.2.2");
+	routes_add(&h, "10.1", LIMIT_NODE_ROUTES - (unsigned)routed_read(&h, &all));
+	n = routed_read(&h, &all);
+	assert_int_equal(n, LIMIT_NODE_ROUTES);
+	assert_true(holds(all, n, "10.1.0.1/32"));
+	assert_true(holds(all, n, "192.0.2.0/24"));
+	routes_add(&h, "10.2", 1);
+	n = routed_read(&h, &all);
+	assert_true(n < LIMIT_NODE_ROUTES);
+	assert_true(holds(all, n, "10.1.0.0/31"));
+	assert_true(holds(all, n, "10.2.0.0/31"));
+	close(far);
+	close(h.netns_fd);
 }
 
 static void a_router_has_more_routes_than_are_kept(void **state)
@@ -185,6 +224,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_features_are_found),
 		TEST(the_subnets_in_use_are_listed),
+		TEST(too_many_routed_subnets_are_merged),
 		TEST(a_router_has_more_routes_than_are_kept),
 		TEST(the_uplinks_mtu),
 		TEST(a_default_route_in_another_table_is_not_the_uplink),
