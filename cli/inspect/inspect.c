@@ -13,6 +13,7 @@
 #include "cli/call.h"
 #include "cli/format/template.h"
 #include "cli/inspect/pretty.h"
+#include "cli/publish_default.h"
 #include "cli/service_view.h"
 #include "cli/slot_list.h"
 #include "cli/text.h"
@@ -158,20 +159,6 @@ static int standbys_show(struct cli *c, const struct service *svc, struct buf *r
 	}
 	buf_addc(ret, '\n');
 	table_done(&list_slot_view_table, &slots);
-	return rc;
-}
-
-/* GET /swarm has the default too, but also the join tokens, and is therefore audited. */
-static int publish_default_get(struct cli *c, char **ret, struct err *e)
-{
-	auto_buf path = CALL_PATH;
-	json_auto_t *info = NULL;
-	int rc;
-
-	path_add(&path, "/info");
-	rc = call_json(c, buf_text(&path), 0, &info, e);
-	str_set(ret,
-		json_string_value(view_at(info, "Swarm.Cluster.Spec.ServiceDefaults.PublishOn")));
 	return rc;
 }
 

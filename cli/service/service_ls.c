@@ -8,9 +8,11 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/publish_default.h"
 #include "cli/service_view.h"
 #include "cli/service/service_ls.h"
 #include "cli/text.h"
+#include "model/wire/publish_on.h"
 
 static const struct column columns[] = {
 	{"ID", "ID", true},
@@ -31,14 +33,41 @@ static const char *mode_of(const struct service_spec *s)
 					: "replicated";
 }
 
-static char *services_ports_text(const struct endpoint *e)
+/* Appends the port with one of its addresses or subnets, or with "*" if `on` is NULL. */
+static void services_port_add(const struct port_config *p, const struct net_prefix *on,
+			      struct buf *b)
+{
+	char text[NET_PREFIX_TEXT] = "*";
+	const bool six = on && on->ip.family == AF_INET6;
+
+	if (on && (!on->len || on->len == 8 * net_ip_size(on->ip.family)))
+		(void)net_ip_format(&on->ip, text);
+	else if (on)
+		(void)net_prefix_format(on, text);
+	buf_addf(b, "%s%s%s%s:%u->%u/%s", b->len ? ", " : "", six ? "[" : "", text, six ? "]" : "",
+		 p->published, p->target, port_protocol_name(p->protocol));
+}
+
+static char *services_ports_text(const struct service *s, const char *by_default)
 {
 	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	LIST_EACH (p, &e->ports)
-		if (p->mode == PUBLISH_INGRESS)
-			buf_addf(&b, "%s*:%u->%u/%s", b.len ? ", " : "", p->published, p->target,
-				 port_protocol_name(p->protocol));
+	LIST_EACH (p, &s->endpoint.ports) {
+		struct publish_prefixes on;
+		size_t wildcards = 0; /* at most one of each family */
+
+		if (p->mode != PUBLISH_INGRESS)
+			continue;
+		on = publish_on_port(&s->spec.labels, by_default, p);
+		LIST_EACH (prefix, &on)
+			wildcards += !prefix->len;
+		if (!on.n || wildcards == 2)
+			services_port_add(p, NULL, &b);
+		else
+			LIST_EACH (prefix, &on)
+				services_port_add(p, prefix, &b);
+		free(on.v);
+	}
 	return buf_take(&b);
 }
 
@@ -88,7 +117,7 @@ static char *services_outdated_text(const struct service_count *n)
 	return buf_take(&b);
 }
 
-static void services_row_fill(json_t *row, const struct service_view *v)
+static void services_row_fill(json_t *row, const struct service_view *v, const char *publish_on)
 {
 	const struct service_spec *s = &v->s.spec;
 	const char *image =
@@ -105,7 +134,7 @@ static void services_row_fill(json_t *row, const struct service_view *v)
 	cell_text(row, "Mode", mode_of(s));
 	cell_text(row, "Replicas", buf_text(&replicas));
 	cell_take(row, "Image", xstrndup(image, strcspn(image, "@")));
-	cell_take(row, "Ports", services_ports_text(&v->s.endpoint));
+	cell_take(row, "Ports", services_ports_text(&v->s, publish_on));
 	if (v->count && v->count->outdated)
 		cell_take(row, "Outdated", services_outdated_text(v->count));
 }
@@ -124,6 +153,8 @@ int service_list(struct cli *c, const struct flags *f, const char *label)
 	struct list_service_view all = {0};
 	struct err e = ERR_INIT;
 	bool outdated = strstr(str_or_empty(flag_text(f, "format")), ".Outdated");
+	auto_free char *publish_on = NULL;
+	bool ports = false;
 	struct listing l;
 	int status;
 
@@ -134,11 +165,17 @@ int service_list(struct cli *c, const struct flags *f, const char *label)
 		return cli_fail(c, &e);
 	if (all.list.n)
 		qsort(all.list.v, all.list.n, sizeof *all.list.v, services_by_name);
-	LIST_EACH (v, &all.list)
+	LIST_EACH (v, &all.list) {
 		outdated |= v->count && v->count->outdated;
+		ports |= v->s.endpoint.ports.n > 0;
+	}
+	if (ports && !flag_true(f, "quiet") && publish_default_get(c, &publish_on, &e) < 0) {
+		table_done(&list_service_view_table, &all);
+		return cli_fail(c, &e);
+	}
 	listing_init(&l, columns, ARRAY_LEN(columns) - !outdated, "ID");
 	LIST_EACH (v, &all.list)
-		services_row_fill(listing_row(&l), v);
+		services_row_fill(listing_row(&l), v, publish_on);
 	status = listing_print(c, &l, f);
 	listing_done(&l);
 	table_done(&list_service_view_table, &all);

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 
 import pytest
 from browserlib import ENTER, FIREFOX, Browser, in_hub, own_socket, shoal_ui, sign_in
+from recoverylib import succeed
 from swarmlib import BIN, IMAGE
 from tokenlib import LISTEN, PORT, token
 from trafficlib import node_address
@@ -52,6 +53,22 @@ def test_an_admin_finds_a_problem_and_uses_a_service(swarm, mended, tmp_path):
 
         page.click("web.1")
         terminal_exits_with_42(page)
+
+
+@pytest.mark.slow
+def test_a_port_is_shown_with_its_addresses(swarm, mended, tmp_path):
+    for name, port, label in ("named", 8030, "127.0.0.1:8030, [::1]:8029-8030/tcp"), ("open", 8040, "0.0.0.0,::"):
+        swarm.service("m1", name, 0)
+        swarm.update("m1", f"/services/{name}", {"Labels": {"shoal.publish.on": label}, "EndpointSpec": {
+            "Ports": [{"PublishedPort": port + i, "TargetPort": 80 + i} for i in range(2)]}})
+    succeed(swarm, "m1", "swarm", "update", "--default-publish-on=10.200.0.0/16")
+    try:
+        with in_hub(swarm), shoal_ui(*own_socket(swarm)) as ui, Browser(tmp_path) as page:
+            page.driver.get(ui.stdout.readline())
+            page.click("Services")
+            page.sees("127.0.0.1:8030:80, [::1]:8030:80, 10.200.0.0/16:8031:81", "8040:80, 8041:81")
+    finally:
+        succeed(swarm, "m1", "swarm", "update", "--default-publish-on=")
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ const STATUS_MS = 3000;
 const PROBLEMS_MS = 400;
 const STATUS_TIMEOUT_MS = 8000;
 export const USAGE_MS = 10000;
+const DEFAULTS_MS = 30000;
 const TASKS_MAX = 200000;
 
 export const state = {
@@ -25,6 +26,7 @@ export const state = {
   /** @type {Map<string, Usage>} */ usage: new Map(),
   /** @type {{Problems: ReportedProblem[], Omitted: number} | null} */ problems: null,
   /** Why the latest request for the problems failed. */ problemsError: "",
+  /** The swarm's default for shoal.publish.on. */ publishOn: "",
   /** @type {Identity} */ identity: { Role: "read" },
   /** @type {ApiError | null} Why the latest request for the managers' status failed. */ failure: null,
   /** When the copy was last known to be current. */ confirmed: 0,
@@ -128,6 +130,11 @@ async function readUsage() {
   state.usage = new Map([...nodes, ...services].map(usage => [usage.ID, usage]));
 }
 
+/** Scoped tokens cannot read /swarm. */
+async function readDefaults() {
+  state.publishOn = (await get("/info")).Swarm?.Cluster?.Spec?.ServiceDefaults?.PublishOn ?? "";
+}
+
 /**
  * Reads the problems, and waits until they may have changed.
  * @param {AbortSignal} signal
@@ -157,6 +164,7 @@ export function follow(signal) {
   repeat(signal, readStatus, STATUS_MS);
   repeat(signal, readProblems, PROBLEMS_MS);
   repeat(signal, readUsage, USAGE_MS);
+  repeat(signal, readDefaults, DEFAULTS_MS);
 }
 
 /** Returns why the copy may be out of date, or "". */

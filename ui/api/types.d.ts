@@ -22,12 +22,13 @@ interface ServiceSpec {
   Networks?: { Target: string }[];
   Mode: { Replicated?: { Replicas?: number }; Global?: {}; ReplicatedJob?: { TotalCompletions?: number }; GlobalJob?: {} };
 }
+interface Port { PublishedPort?: number; TargetPort: number; Protocol: string; PublishMode?: string }
 interface Service extends Stored {
   Spec: ServiceSpec;
   PreviousSpec?: ServiceSpec;
   RollbackSpec?: ServiceSpec;
   Endpoint?: {
-    Ports?: { PublishedPort?: number; TargetPort: number; Protocol: string }[];
+    Ports?: Port[];
     VirtualIPs?: { NetworkID: string }[];
   };
   UpdateStatus?: { State: string; StartedAt: string; CompletedAt?: string; Message?: string; TaskID?: string };

@@ -39,9 +39,28 @@ export function imageCell(service) {
   return [h("code", null, imageOf(service)), " ", outdated.length > 0 && badge("warn", `${outdated.length} outdated: ${images}`)];
 }
 
+/**
+ * Returns the addresses and subnets to which shoal.publish.on or its default restricts a port, as publish_on_port() does.
+ * @param {Service} service @param {Port} port
+ */
+function portAddresses(service, { PublishedPort = 0, Protocol, PublishMode }) {
+  const entries = (text = "") => text.split(",").map(entry => entry.trim()).filter(Boolean);
+  const named = [], general = [];
+  for (const entry of entries(service.Spec.Labels?.["shoal.publish.on"])) {
+    const [, ip, first, last, protocol = "tcp"] = /^(\[.*\]|\d+\.[\d.]+):(\d+)(?:-(\d+))?(?:\/(\w+))?$/.exec(entry) ?? [];
+    if (!ip) general.push(entry);
+    else if (protocol.toLowerCase() === Protocol && +first <= PublishedPort && PublishedPort <= +(last ?? first)) named.push(ip);
+  }
+  const on = named.length ? named : (general.length ? general : entries(state.publishOn)).map(a => a.includes(":") ? `[${a}]` : a);
+  return PublishMode === "host" || on.filter(a => /^(0\.0\.0\.0|\[::\])$|\/0\]?$/.test(a)).length > 1 ? [] : on;
+}
+
 /** @param {Service} service */
-export const ports = service => (service.Endpoint?.Ports ?? [])
-  .map(p => `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`).join(", ");
+export const ports = service => (service.Endpoint?.Ports ?? []).flatMap(p => {
+  const text = `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`;
+  const on = portAddresses(service, p);
+  return on.length ? on.map(address => `${address}:${text}`) : text;
+}).join(", ");
 /** @param {string} stack */
 const stackLink = stack => stack && h("a", { href: `#/${stackPath(stack)}` }, stack);
 
