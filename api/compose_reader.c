@@ -146,6 +146,8 @@ static bool reading_is_valid(const char *stack, const struct compose_reading *r)
 		ok = ok && service_is_complete(stack, s);
 	LIST_EACH (s, &r->one_shots)
 		ok = ok && s->name;
+	LIST_EACH (s, &r->opened)
+		ok = ok && s->name && s->endpoint;
 	LIST_EACH (b, &r->builds) {
 		ok = ok && b->service && b->tags;
 		LIST_EACH (secret, &b->secrets)

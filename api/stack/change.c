@@ -373,6 +373,7 @@ void stack_request_fill(struct stack_change *c, const struct store *store)
 		api_service_defaults(s);
 	LIST_MOVE(&content->networks, &from->networks);
 	LIST_MOVE(&content->services, &from->services);
+	LIST_MOVE(&content->opened, &from->opened);
 	LIST_MOVE(&content->awaited, &from->awaited);
 	LIST_MOVE(&c->request.one_shots, &from->one_shots);
 	LIST_MOVE(&c->request.external_networks, &from->external_networks);

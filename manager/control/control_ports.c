@@ -1,14 +1,18 @@
 /*
- * Warns about published ports. See control_ports.h.
+ * The restrictions of published ports in requests. See control_ports.h.
  */
 #include "manager/control/control_ports.h"
 
 #include "base/mem.h"
 #include "manager/access/access.h"
+#include "manager/rules/port_restrictions.h"
+#include "manager/rules/service_images.h"
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
 #include "model/wire/publish_on.h"
 #include "model/wire/service_policy.h"
+
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
 
 /* An older node cannot read per-port addresses, and keeps all the service's ports closed. */
 static void port_addresses_warn(struct control *c, const struct service_spec *spec)
@@ -83,76 +87,41 @@ void control_ports_warn(struct control *c, const struct service_spec *spec)
 	port_addresses_warn(c, spec);
 }
 
-static bool has_all_addresses(const struct service_spec *spec, const char *by_default,
-			      const struct port_config *port)
+/*
+ * `service update` marks its requests with `force`. Other clients edit a service's labels in a
+ * request that keeps its tasks, but Docker's deployment of a stack can look the same.
+ */
+static bool is_edit(const struct control *c, const struct service *s,
+		    const struct control_request *r)
 {
-	struct publish_prefixes on = publish_on_port(&spec->labels, by_default, port);
-	bool all = !on.n || port->mode == PUBLISH_HOST;
-
-	LIST_EACH (prefix, &on)
-		all |= prefix->len == 0;
-	free(on.v);
-	return all;
+	if (c->stack || c->restored)
+		return false;
+	return r->force || (!strmap_get(&r->service->labels, STACK_IMAGE_LABEL) &&
+			    task_specs_compatible(&s->spec.task, &r->service->task));
 }
 
-static bool admits_all_clients(const struct service_spec *spec, const struct port_config *port)
+static void kept_report(struct control *c, const struct service *s, const struct service_spec *spec,
+			const char *label)
 {
-	const struct netpolicy policy = service_spec_policy(spec);
-	auto_netpolicy_rules rules = {0};
-
-	(void)netpolicy_parse(&policy, NETPOLICY_FROM, &rules, NULL);
-	LIST_EACH (r, &rules)
-		if (r->range.ip.family && r->range.len == 0 &&
-		    netpolicy_rule_has_port(r, port_protocol_name(port->protocol), port->target))
-			return true;
-	return !policy.from;
+	*LIST_ADD(&c->answer->warnings) = xasprintf(
+		"the ports of service %s stay restricted by %s=%.200s; to open them, run `shoal "
+		"service update --label-rm %s %s`",
+		s->spec.name, label, strmap_get(&spec->labels, label), label, s->spec.name);
 }
 
-/* Returns whether anyone can connect to the port, in at least one address family. */
-static bool is_public(const struct control *c, const struct service_spec *spec,
-		      const struct port_config *port)
+void control_ports_keep(struct control *c, const struct service *s, struct service_spec *spec)
 {
-	return has_all_addresses(spec, default_of(c), port) && admits_all_clients(spec, port);
+	const struct endpoint_spec *opened = ports_opened_find(c->stack, s->spec.name);
+
+	if (port_addresses_keep(s, opened, spec))
+		kept_report(c, s, spec, PUBLISH_ON_LABEL);
+	if (port_clients_keep(s, opened, spec))
+		kept_report(c, s, spec, ALLOW_FROM_LABEL);
 }
 
-/* Returns what the service has published so far for a port of its new spec, or NULL. */
-static const struct port_config *port_before(const struct service *old,
-					     const struct port_config *port)
+void control_ports_redeploy(struct control *c, const struct service *s,
+			    const struct control_request *r, struct service_spec *spec)
 {
-	LIST_EACH (p, &old->endpoint.ports)
-		if (p->protocol == port->protocol &&
-		    (port->published ? p->published == port->published : p->target == port->target))
-			return p;
-	return NULL;
-}
-
-void control_ports_opened_warn(struct control *c, const struct service *old,
-			       const struct service_spec *spec)
-{
-	CLEANUP(strs_done) struct strs opened = {0};
-
-	if (!spec->endpoint || task_spec_on_host(&spec->task))
-		return;
-	LIST_EACH (wanted, &spec->endpoint->ports) {
-		const struct port_config *before = port_before(old, wanted);
-		struct port_config port = *wanted; /* shallow copy */
-		const char *protocol = port_protocol_name(port.protocol);
-
-		if (!before || is_public(c, &old->spec, before))
-			continue;
-		port.published = before->published;
-		if (is_public(c, spec, &port))
-			*LIST_ADD(&opened) = port.published
-						     ? xasprintf("%u/%s", port.published, protocol)
-						     : xasprintf("any/%s", protocol);
-	}
-	if (opened.n)
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("this update opens restricted ports to everyone: %s. To keep "
-				  "them restricted, "
-				  "keep the label " PUBLISH_ON_LABEL " or " ALLOW_FROM_LABEL
-				  "; for `docker stack "
-				  "deploy`, which ignores the addresses in `ports`, write it in "
-				  "deploy.labels",
-				  opened.v[0]);
+	if (s->spec.endpoint && s->spec.endpoint->ports.n && !is_edit(c, s, r))
+		control_ports_keep(c, s, spec);
 }

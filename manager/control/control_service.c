@@ -166,8 +166,10 @@ static int previous_check(struct control *c, struct service *s, struct err *e)
 
 static int control_service_roll_back(struct control *c, struct service *s, struct err *e)
 {
-	int rc = previous_check(c, s, e);
+	int rc;
 
+	control_ports_keep(c, s, s->previous_spec);
+	rc = previous_check(c, s, e);
 	if (rc < 0)
 		return rc;
 	policy_volumes_reclaim(c->token, &s->spec, s->previous_spec);
@@ -335,6 +337,7 @@ static int service_spec_update(struct control *c, struct service *s,
 		control_protection_keep(s, &spec, &c->answer->warnings);
 	else
 		control_protection_redeploy(c, s, r, &spec);
+	control_ports_redeploy(c, s, r, &spec);
 	rc = control_spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
 	control_isolation_update(c, &s->spec, &spec);
@@ -461,7 +464,6 @@ int control_service_update(struct control *c, const struct control_request *r, s
 		s->stack_life = stack_life_for(c->view, access_stack_of(&s->o));
 	changes_update(c->out, o, &s->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
-	control_ports_opened_warn(c, (const struct service *)o, &s->spec);
 	control_proxy_trust_warn(c, (const struct service *)o, s);
 	control_spec_warn(&s->spec, &c->answer->warnings);
 	return 0;

@@ -9,6 +9,7 @@
 #include "base/id.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/rules/port_restrictions.h"
 #include "manager/rules/service_follow.h"
 #include "model/service/schedule.h"
 #include "model/swarm/service.h"
@@ -58,8 +59,10 @@ static void reference_add(struct buf *b, const struct commit_inputs *all, enum o
 }
 
 /* Returns the digest of a service with its configs and secrets. The caller frees it. */
-static char *definition_digest(const struct commit_inputs *all, const struct service_spec *spec)
+static char *definition_digest(const struct commit_inputs *all, const struct stack_content *content,
+			       const struct service_spec *spec)
 {
+	const struct endpoint_spec *opened = ports_opened_find(content, spec->name);
 	struct container_spec container = *spec->task.container; /* shallow copies */
 	struct service_spec rest = *spec;
 	auto_buf b = BUF_INIT(SIZE_MAX);
@@ -71,6 +74,8 @@ static char *definition_digest(const struct commit_inputs *all, const struct ser
 	container.registry_auth = (struct bytes){0};
 	rest.task.container = &container;
 	(void)tlv_write(&service_spec_table, &rest, &b);
+	if (opened)
+		(void)tlv_write(&endpoint_spec_table, opened, &b);
 	return digest_text(&b);
 }
 
@@ -104,7 +109,7 @@ struct commit_inputs *commit_inputs_new(const struct stack_request *r)
 		str_set(&MAP_PUT(&all->secrets, str_or_empty(spec->name))->digest, digest);
 	}
 	LIST_EACH (spec, &r->content.services) {
-		auto_free char *digest = definition_digest(all, spec);
+		auto_free char *digest = definition_digest(all, &r->content, spec);
 
 		str_set(&MAP_PUT(&all->services, str_or_empty(spec->name))->digest, digest);
 	}

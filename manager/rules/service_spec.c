@@ -15,6 +15,7 @@
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_ports.h"
+#include "manager/rules/port_restrictions.h"
 #include "manager/rules/service_protection.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
@@ -399,6 +400,7 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	service_sticky_keep(s, to);
 	canary_labels_keep(s, to);
 	(void)service_protection_keep(s, to);
+	port_restrictions_keep(s, to);
 	retention_delay_update(&s->retention_delay, s,
 			       &(struct service){.spec = *to, .facts = s->facts}, false);
 	spec_set(s, to, &saved, view, now_ns, out);

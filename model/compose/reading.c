@@ -281,6 +281,7 @@ static void specs_move(struct compose_reading *r, struct stack *s)
 	LIST_MOVE(r->services, s->services);
 	LIST_MOVE(r->followers, s->followers);
 	LIST_MOVE(r->awaited, s->awaited);
+	LIST_MOVE(r->opened, s->opened);
 	LIST_MOVE(r->one_shots, s->one_shots);
 	LIST_MOVE(r->relative.all, s->relative.all);
 }

@@ -2,6 +2,8 @@
  * A service's ports, in their short and long syntax.
  *
  * A service's port has no host address, so the addresses go into the label shoal.publish.on.
+ * An explicit 0.0.0.0 or :: goes into the stack's `opened` instead: it ends a restriction that the
+ * service has, but must not override the swarm's default.
  */
 #include <string.h>
 
@@ -10,6 +12,7 @@
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/str.h"
 #include "model/compose/stack_impl.h"
 #include "model/value/labels.h"
 
@@ -18,6 +21,7 @@ struct port_item {
 	struct port_config port; /* the first of a range */
 	uint32_t more;           /* the ports after it */
 	struct net_ip ip;        /* family 0: all addresses */
+	bool wildcard;           /* the file says so, with 0.0.0.0 or :: */
 };
 
 struct port_items {
@@ -33,16 +37,17 @@ static bool range_read(const char *text, uint16_t *first, uint16_t *last)
 }
 
 /* An empty address, as an unset variable leaves it, means all addresses. */
-static bool address_read(const char *text, struct net_ip *ret)
+static bool address_read(const char *text, struct port_item *ret)
 {
 	size_t n = strlen(text);
 	auto_free char *bare =
 		*text == '[' && text[n - 1] == ']' ? xstrndup(text + 1, n - 2) : xstrdup(text);
 
-	if (n && net_ip_parse(bare, ret) < 0)
+	if (n && net_ip_parse(bare, &ret->ip) < 0)
 		return false;
-	if (net_ip_equal(ret, &(struct net_ip){.family = ret->family}))
-		*ret = (struct net_ip){0};
+	ret->wildcard = n && net_ip_equal(&ret->ip, &(struct net_ip){.family = ret->ip.family});
+	if (ret->wildcard)
+		ret->ip = (struct net_ip){0};
 	return true;
 }
 
@@ -66,7 +71,7 @@ static void short_read(struct compose_project *p, const struct compose_node *n,
 	uint16_t t1, t2, p1 = 0, p2 = 0;
 
 	if (!range_read(target, &t1, &t2) || (*published && !range_read(published, &p1, &p2)) ||
-	    (p1 && p2 - p1 != t2 - t1) || !address_read(text, &ret->ip) ||
+	    (p1 && p2 - p1 != t2 - t1) || !address_read(text, ret) ||
 	    (slash && port_protocol_parse(slash + 1, &ret->port.protocol) < 0)) {
 		compose_problem(p, n,
 				"invalid port %.60s: it must be [[IP:]PUBLISHED:]TARGET[/PROTOCOL]",
@@ -112,7 +117,7 @@ static STACK_KEY(port_host_ip)
 	auto_free char *text = NULL;
 
 	compose_text(p, n, &text);
-	if (text && !address_read(text, &ITEM(data)->ip))
+	if (text && !address_read(text, ITEM(data)))
 		compose_problem(p, n, "host_ip must be an IP address, not %.60s", text);
 }
 
@@ -231,6 +236,18 @@ static void item_expand(const struct port_item *item, struct endpoint_spec *ret)
 	}
 }
 
+/* Adds the item's ports to the service's entry in the stack's `opened`. */
+static void opened_add(struct service_maker *m, const struct port_item *item)
+{
+	struct stack *s = m->stack;
+
+	if (!s->opened.n || !str_same(s->opened.v[s->opened.n - 1].name, m->spec->name))
+		*LIST_ADD(&s->opened) =
+			(struct service_spec){.name = xstrdup(m->spec->name),
+					      .endpoint = xcalloc(1, sizeof(struct endpoint_spec))};
+	item_expand(item, s->opened.v[s->opened.n - 1].endpoint);
+}
+
 static bool is_on_host_network(const struct service_maker *m)
 {
 	const struct compose_node *mode = stack_network_mode(m->node);
@@ -272,6 +289,8 @@ STACK_KEY(stack_ports)
 			break;
 		}
 		item_expand(item, endpoint);
+		if (item->wildcard)
+			opened_add(m, item);
 	}
 	label_fill(p, n, &all, m);
 	LIST_EACH (item, &all)

@@ -529,6 +529,7 @@ void stack_done(struct stack *s)
 	strs_done(&s->awaited);
 	free(s->pending.v);
 	LIST_DONE(&s->relative.all, relative_mount_table);
+	LIST_DONE(&s->opened, service_spec_table);
 	LIST_DONE(&s->one_shots, service_spec_table);
 	LIST_DONE(&s->networks, network_spec_table);
 	LIST_DONE(&s->secrets, compose_blob_table);

@@ -47,6 +47,9 @@ struct stack {
 	LIST_OF(struct compose_blob) configs;
 	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
 	LIST_OF(struct compose_follower) followers;
+	/* the name of each service whose file gives ports the address 0.0.0.0 or ::, with those
+	 * ports */
+	LIST_OF(struct service_spec) opened;
 	struct strs awaited; /* services whose completion another one waits for */
 	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
 	LIST_OF(struct stack_build) builds;

@@ -24,6 +24,7 @@ static const struct field stack_content_fields[] = {
 	FIELD_LIST(T, 5, restarts, NULL, 0, stack_restart),
 	FIELD_STRS(T, 6, awaited, NULL, 0),
 	FIELD_BYTES(T, 7, source, NULL, 0),
+	FIELD_LIST(T, 8, opened, NULL, 0, service_spec),
 };
 #undef T
 TABLE_DEFINE(stack_content, stack_content_fields, TABLE_REST(stack_content));

@@ -25,6 +25,9 @@ struct stack_content {
 	LIST_OF(struct secret_spec) configs;
 	LIST_OF(struct service_spec) services; /* dependencies first */
 	LIST_OF(struct stack_restart) restarts;
+	/* the name of each service whose file gives ports the address 0.0.0.0 or ::, with those
+	 * ports */
+	LIST_OF(struct service_spec) opened;
 	struct strs awaited; /* services whose completion another one waits for */
 	struct bytes source; /* without secret values; the managers only store and compare it */
 	struct table_rest *rest;

@@ -121,6 +121,7 @@ static const struct field compose_reading_fields[] = {
 	FIELD_LIST(T, 0, services, "Services", 0, service_spec),
 	FIELD_LIST(T, 0, followers, "Followers", 0, compose_follower),
 	FIELD_STRS(T, 0, awaited, "Awaited", 0),
+	FIELD_LIST(T, 0, opened, "Opened", 0, service_spec),
 	FIELD_LIST(T, 0, one_shots, "OneShots", 0, service_spec),
 	FIELD_LIST(T, 0, positions, "Positions", 0, compose_position),
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),

@@ -122,6 +122,9 @@ struct compose_reading {
 	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
 	LIST_OF(struct compose_follower) followers;
 	struct strs awaited; /* services whose completion another one waits for */
+	/* the name of each service whose file gives ports the address 0.0.0.0 or ::, with those
+	 * ports */
+	LIST_OF(struct service_spec) opened;
 	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
 	LIST_OF(struct compose_position) positions;
 	struct compose_source source; /* the parts that are used, without secret values */

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import json
 import re
 import shutil
 import threading
@@ -20,7 +21,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")]
 
 LABEL = "shoal.publish.on"
 PUBLIC = "0.0.0.0,::"
-OPENS = "this update opens restricted ports to everyone"
+KEPT = "stay restricted by"
 EVERYWHERE = {"m1", "w1", "lo"}
 
 
@@ -205,37 +206,111 @@ def test_a_default_that_no_node_has_gets_a_warning(swarm, value, unknown):
     assert ("closed on all nodes" in output) == (value == "10.9.9.9")
 
 
-def test_docker_stack_deploy_warns_when_it_opens_a_port(swarm, tmp_path):
-    def deploy():
-        return docker_ok(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", file, "site")
+def label_of(swarm, service, label=LABEL):
+    return swarm.get("m1", f"/services/{service}")["Spec"]["Labels"].get(label)
 
-    file = tmp_path / "stack.yml"
-    file.write_text(f'version: "3.8"\nservices:\n  web:\n    image: {IMAGE}\n    deploy: {{replicas: 0}}\n'
-                    '    ports: ["127.0.0.1:8090:80", "8091:81"]\n')
-    succeed(swarm, "m1", "stack", "deploy", "--detach", "--resolve-image=never", "-c", file, "site")
+
+@pytest.fixture(name="deploy")
+def fixture_deploy(swarm, tmp_path):
+    """Deploys the service site_web with these ports, using `client`, and returns the output."""
+    def deploy(client, *ports, replicas=0, labels=()):
+        file = tmp_path / "stack.yml"
+        file.write_text(json.dumps({"version": "3.8", "services": {"web": {
+            "image": IMAGE, "command": ["/answer"], "volumes": [f"{swarm.base}/answer:/answer:ro"],
+            "ports": ports, "deploy": {"replicas": replicas, "labels": labels}}}}))
+        return client(swarm, "m1", "stack", "deploy", "--detach", "--resolve-image=never", "-c", file, "site")
+
+    return deploy
+
+
+def test_docker_stack_deploy_keeps_a_port_on_its_address(swarm, deploy):
+    ports = "127.0.0.1:8090:80", "8091:80"
+    answering(swarm, "idle", 0)  # compiles the server
+    deploy(succeed, *ports, replicas=1)
+    wait_open(swarm, {8090: {"lo"}, 8091: EVERYWHERE})
+    with never_open(swarm, 8090):
+        for _ in range(2):
+            assert f"{KEPT} {LABEL}=127.0.0.1:8090/tcp;" in deploy(docker_ok, *ports, replicas=1)
+        assert KEPT not in deploy(succeed, *ports, replicas=1)
+        wait_open(swarm, {8090: {"lo"}, 8091: EVERYWHERE})
+    assert KEPT not in deploy(docker_ok, *ports, replicas=1, labels=[f"{LABEL}={PUBLIC}"])
+    wait_open(swarm, {8090: EVERYWHERE})
+
+
+@pytest.mark.parametrize("client, before, after, label", [
+    (docker_ok, ["127.0.0.1:81:1"], ["127.0.0.1:81:1", "127.0.0.1:82:2"], "127.0.0.1"),
+    (docker_ok, ["127.0.0.1:81:1", "82:2"], ["127.0.0.1:83:1", "82:2"], "127.0.0.1:83/tcp"),
+    (succeed, ["127.0.0.1:81:1"], ["81:1"], "127.0.0.1"),
+    (succeed, ["127.0.0.1:81:1"], ["0.0.0.0:81:1"], None),
+    (succeed, ["127.0.0.1:81:1"], ["82:2"], None),
+    (succeed, ["127.0.0.1:81:1"], ["127.0.0.1:81:1", "82:1"], "127.0.0.1:81/tcp"),
+    (succeed, ["127.0.0.1:81-83:1-3"], ["81-82:1-2", "[::]:83:3"], "127.0.0.1:81-82/tcp"),
+    (succeed, ["[::1]:81-82:1-2/udp"], ["127.0.0.1:81:1/udp", "82:2/udp"], "127.0.0.1:81/udp,[::1]:82/udp"),
+    (succeed, ["127.0.0.1:81:1", "82:2"], ["1", "0.0.0.0:82:2"], "127.0.0.1")])
+def test_a_file_opens_a_port_only_with_a_wildcard_address(swarm, deploy, client, before, after, label):
+    deploy(succeed, *before)
+    deploy(client, *after)
+    assert label_of(swarm, "site_web") == label
+    spec = swarm.get("m1", "/services/site_web")["Spec"]
+    deploy(client, *after)
+    assert swarm.get("m1", "/services/site_web")["Spec"] == spec
+
+
+def test_a_file_that_would_need_too_many_entries_is_refused(swarm, deploy):
+    most = 32  # LIMIT_PUBLISH_ON
+    ports = [f"{100 + 2 * i}:80" for i in range(most + 1)]
+    deploy(succeed, *(f"127.0.0.1:{port}" for port in ports))
+    done = deploy(shoal, *ports, "0.0.0.0:99:80")
+    assert done.returncode and f"more than {most} entries" in done.stdout
+    assert label_of(swarm, "site_web") == "127.0.0.1"
+
+
+@pytest.mark.parametrize("label, value", [(LABEL, "10.9.0.0/16"), ("shoal.allow-from", "10.9.0.0/16")])
+def test_a_restriction_that_was_added_by_hand_ends_only_by_hand(swarm, deploy, label, value):
+    def update(client, *flags):
+        return client(swarm, "m1", "service", "update", "--detach", "--no-resolve-image", *flags, "site_web")
+
+    for client in succeed, docker_ok:
+        deploy(succeed, "8092:80")
+        deploy(succeed, "8092:80", labels=["version=2"])
+        update(client, f"--label-add={label}={value}")
+        assert KEPT in client(swarm, "m1", "service", "rollback", "--detach", "site_web")
+        assert KEPT in succeed(swarm, "m1", "stack", "rollback", "--detach", "site")
+        assert f"--label-rm {label} site_web" in deploy(client, "8092:80")
+        assert label_of(swarm, "site_web", label) == value
+        assert KEPT not in update(client, f"--label-rm={label}")
+        assert label_of(swarm, "site_web", label) is None
+
+
+def test_an_api_client_removes_the_label_only_in_an_update_that_keeps_the_tasks(swarm):
+    idle_create(swarm, "db", "--publish=target=80", f"--label={LABEL}=127.0.0.1")
+    change(swarm, "/services/db", Labels={}, TaskTemplate={"ContainerSpec": {"Image": IMAGE, "Env": ["VERSION=2"]}})
+    assert label_of(swarm, "db") == "127.0.0.1"
+    change(swarm, "/services/db", Labels={"other": "1"})
+    assert label_of(swarm, "db") is None
+
+
+def test_the_rollback_of_a_failed_update_keeps_its_restriction(swarm):
+    answering(swarm, "db", 1, ports=published(8093))
+    succeed(swarm, "m1", "service", "update", "--detach", "--no-resolve-image", "--update-failure-action=rollback",
+            "--entrypoint=false", f"--label-add={LABEL}=127.0.0.1", "db")
+    wait_for("the rollback", lambda: swarm.get("m1", "/services/db").get("UpdateStatus", {}).get(
+        "State") == "rollback_completed", 60)
+    wait_open(swarm, {8093: {"lo"}})
+
+
+def test_lists_of_services_show_the_addresses_of_each_port(swarm, deploy):
+    def shown():
+        listed = succeed(swarm, "m1", "service", "ls", "--format={{.Ports}}")
+        assert listed == succeed(swarm, "m1", "stack", "services", "--format={{.Ports}}", "site")
+        return listed.strip()
+
+    named = "127.0.0.1:8030->80/tcp, [::1]:8030->80/tcp"
+    deploy(succeed, "127.0.0.1:8030:80", "[::1]:8030:80", "8031:81")
     wait_for("the ports", lambda: swarm.get("m1", "/services/site_web")["Endpoint"].get("Ports"))
-    assert f"{OPENS}: service site_web (8090/tcp)." in deploy()
-    assert OPENS not in deploy()
-
-
-def test_only_an_update_that_opens_a_restricted_port_gets_a_warning(swarm):
-    def warns(*flags):
-        return OPENS in docker_ok(swarm, "m1", "service", "update", "--detach", "--no-resolve-image", *flags, "db")
-
-    private, unlabel = f"--label-add={LABEL}=127.0.0.1", f"--label-rm={LABEL}"
-    clients, anyone = "--label-add=shoal.allow-from=10.9.0.0/16", "--label-rm=shoal.allow-from"
-    succeed(swarm, "m1", "network", "create", "--driver=overlay", "back")
-    idle_create(swarm, "db", "--publish=target=80", "--network=back")
-    assert not warns(private) and warns(unlabel)
-    assert not warns(private) and OPENS in succeed(swarm, "m1", "service", "rollback", "--detach", "db")
-    assert not warns(private, clients) and not warns(unlabel) and warns(anyone)
-    assert not warns(f"--label-add={LABEL}={PUBLIC}", "--label-add=shoal.allow-from=0.0.0.0/0")
-    assert not warns(unlabel, anyone)
-    default_set(swarm, "127.0.0.1")
-    assert not warns(private) and not warns(unlabel)
-    default_set(swarm, PUBLIC)
-    assert not warns(private) and warns(unlabel)
-    assert not warns(private) and not warns(unlabel, "--publish-rm=80")
+    for default, other in (("", "*"), ("10.200.0.0/16", "10.200.0.0/16"), ("0.0.0.0", "0.0.0.0"), (PUBLIC, "*")):
+        default_set(swarm, default)
+        assert shown() == f"{named}, {other}:8031->81/tcp"
 
 
 def test_inspect_shows_what_restricts_each_port(swarm):

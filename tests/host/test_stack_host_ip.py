@@ -35,7 +35,7 @@ def deploy(site, name, tmp_path):
 
 def test_addresses_become_the_label(deploy):
     assert deploy(["127.0.0.1::80", {"target": 81, "host_ip": "127.0.0.1"}]) == "127.0.0.1"
-    assert deploy(["80", "127.0.0.1:1-40:1-40/udp", "[::1]:1-40:1-40/udp"]) == "127.0.0.1:1-40/udp,[::1]:1-40/udp"
+    assert deploy(["90", "127.0.0.1:1-40:1-40/udp", "[::1]:1-40:1-40/udp"]) == "127.0.0.1:1-40/udp,[::1]:1-40/udp"
     assert deploy(["0.0.0.0:80:80", "[::]:81:81", ":82:82"]) is None
 
 
@@ -63,5 +63,5 @@ def test_each_port_is_open_only_on_its_address(site, deploy):
         site.shoal("network", "trace", f"127.0.0.1:{port}")
     with network_of(site.host.pid), socket.socket() as other:
         other.bind((HOST[4], 8081))
-    deploy(["127.0.0.1:8080:80", "8081:80", "[::1]:8082:81"], 1)
+    deploy(["127.0.0.1:8080:80", "0.0.0.0:8081:80", "[::1]:8082:81"], 1)
     wait_for("the change", lambda: answering() == [[8080, 8081], [8081]])

@@ -8,6 +8,7 @@
 #include "manager/rules/follow_secrets.h"
 #include "manager/rules/stack_migration.h"
 #include "model/swarm/image_follow.h"
+#include "model/value/labels.h"
 
 #define JOB "'Mode':{'ReplicatedJob':{}}"
 #define AWAITS "'Labels':{'shoal.depends_on':'shop_job:service_completed_successfully'}"
@@ -104,6 +105,25 @@ static void web_edit(const char *image, uint64_t replicas)
 	free(spec->mode.replicated->replicas);
 	spec->mode.replicated->replicas = xmemdup(&replicas, sizeof replicas);
 	assert_done(deploy_spec(ADMIN, spec));
+}
+
+static void a_commit_that_only_adds_a_wildcard_address_opens_the_port(void **state)
+{
+	const struct service_spec *spec;
+
+	(void)add("web", PORT(8080) ",'Labels':{'shoal.publish.on':'127.0.0.1'}");
+	assert_done(commit());
+	(void)add("web", PORT(8080));
+	assert_done(commit());
+	assert_string_equal(strmap_get(&service_of("shop_web")->spec.labels, PUBLISH_ON_LABEL),
+			    "127.0.0.1");
+	assert_drift("");
+	spec = add("web", PORT(8080));
+	*LIST_ADD(&request.content.opened) =
+		(struct service_spec){.name = xstrdup(spec->name),
+				      .endpoint = table_dup(&endpoint_spec_table, spec->endpoint)};
+	assert_done(commit());
+	assert_null(strmap_get(&service_of("shop_web")->spec.labels, PUBLISH_ON_LABEL));
 }
 
 static void a_rollback_stays_until_a_commit_changes_that_service(void **state)
@@ -542,6 +562,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		COMMIT_TEST(a_rollback_stays_until_a_commit_changes_that_service),
+		COMMIT_TEST(a_commit_that_only_adds_a_wildcard_address_opens_the_port),
 		COMMIT_TEST(a_change_of_the_service_replaces_a_hotfix_and_the_scale),
 		COMMIT_TEST(a_new_source_applies_everything),
 		COMMIT_TEST(the_first_change_after_a_rollback_of_the_stack_applies_everything),
