@@ -1,20 +1,21 @@
 """
 A node's firewall decides who reaches its published ports. Only w1 has a firewall.
 
-Each test checks a table from another host: the firewall's states, against each kind of port, protocol and address family.
+The tests check a table from another host: the firewall's states, against each kind of port, protocol and family.
 """
 
 import itertools
 import shlex
+import shutil
 import socket
 import threading
 
 import outside
 import pytest
 from firewalllib import check, real_firewalld, real_ufw
-from recoverylib import shoal, succeed
-from swarmlib import IMAGE
-from trafficlib import answering, ask, dial, host, node_address, published, run
+from recoverylib import running, shoal, succeed
+from swarmlib import BIN, IMAGE
+from trafficlib import answering, ask, dial, host, node_address, published, run, talk
 from waiting import NotYet, assert_stays, wait_for
 
 pytestmark = pytest.mark.slow
@@ -31,7 +32,10 @@ LIMIT = 8  # LIMIT_CLOSED_PORTS
 
 @pytest.fixture(name="swarm")
 def fixture_swarm(make_cluster):
-    swarm = make_cluster(1, 1)
+    return with_clients(make_cluster(1, 1))
+
+
+def with_clients(swarm):
     run(host(swarm, "w1"), "ip", "address", "add", f"{W1_6}/64", "dev", "eth0", "nodad")
     device = run(host(swarm, "hub"), "ip", "-o", "route", "get", W1).split()[2]
     for address in (*FRIEND.values(), *STRANGER.values()):
@@ -251,8 +255,9 @@ def test_beside_a_dockerd(swarm):
     wait_table(swarm, ALL, set())
     base = swarm.base / "docker"
     with Watch(swarm):
-        swarm.inside("w1", "sh", "-c", f"PATH={outside.docker_26()} setsid unshare --mount sh -c 'mount -t tmpfs run /run;"
-                     f"exec dockerd --data-root {base} --pidfile {base}.pid --host unix://{base}.sock' >{base}.log 2>&1 &")
+        dockerd = f"exec dockerd --data-root {base} --pidfile {base}.pid --host unix://{base}.sock"
+        swarm.inside("w1", "sh", "-c", f"PATH={outside.docker_26()} setsid unshare --mount "
+                     f"sh -c 'mount -t tmpfs run /run; {dockerd}' >{base}.log 2>&1 &")
         wait_for("dockerd", lambda: "API listen on" in base.with_suffix(".log").read_text(), 120,
                  show=base.with_suffix(".log").read_text)
         wait_table(swarm, ALL, set())
@@ -267,22 +272,23 @@ def test_a_deployment_prints_the_command_that_opens_its_port(swarm, tmp_path):
     ufw("allow", "8000/tcp")
     ufw("--force", "enable")
     wait_for("m1 has a firewall", lambda: swarm.get("m1", "/info").get("HostFirewall"))
-    (tmp_path / "stack.yml").write_text(
+    file = tmp_path / "stack.yml"
+    file.write_text(
         f"services: {{db: {{image: {IMAGE}, ports: ['5432:80', '53:53/udp', '8000:80', '127.0.0.1:8001:80']}}}}")
 
     def advice(text):
         return [line.split("`")[1] for line in text.splitlines() if "closes port" in line]
 
     def deploy():
-        return advice(succeed(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", tmp_path / "stack.yml", "shop"))
+        return advice(succeed(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", file, "shop"))
 
     assert deploy() == ["ufw allow 53/udp", "ufw allow 5432/tcp"]
     assert not advice(succeed(swarm, "m1", "service", "scale", "--detach", "shop_db=0"))
     for command in deploy():
         ufw(*shlex.split(command)[1:])
     assert not deploy()
-    assert advice(swarm.tool("in", "m1", "sh", "-c", f"docker service create --detach --no-resolve-image -p 81:80 {IMAGE} 2>&1")
-                  .stdout) == ["ufw allow 81/tcp"]
+    said = swarm.inside("m1", "sh", "-c", f"docker service create --detach --no-resolve-image -p 81:80 {IMAGE} 2>&1")
+    assert advice(said) == ["ufw allow 81/tcp"]
     said = succeed(swarm, "m1", "create", f"--publish=9000-{9000 + LIMIT}:9000-{9000 + LIMIT}", IMAGE)
     assert len(advice(said)) == LIMIT and "further published ports are closed" in said
     assert not advice(succeed(swarm, "m1", "create", "--publish=127.0.0.1:9000:80", IMAGE))
@@ -292,7 +298,6 @@ def test_a_deployment_prints_the_command_that_opens_its_port(swarm, tmp_path):
 
 
 def test_the_check_fails_while_a_port_in_use_would_close(swarm):
-    """An upgrade from a release whose ports pass the firewall finds the same state, and the installer runs the check."""
     publish(swarm)
     swarm.tool("stop", "w1")
     run(host(swarm, "w1"), "nft", "table inet mine { chain input { type filter hook input priority 0; "
@@ -315,6 +320,30 @@ def test_the_check_fails_while_a_port_in_use_would_close(swarm):
     swarm.tool("start", "w1")
     wait_for("the last port closes", lambda: not reaches(swarm, STRANGER, 8082))
     assert reaches(swarm, STRANGER, 6379)
+
+
+@pytest.mark.peers
+def test_an_upgrade_from_0_4_0_closes_only_what_the_check_has_named(make_cluster, tmp_path):
+    programs = tmp_path / "bin"
+    shutil.copytree(outside.release_programs("1d3b3e51"), programs)
+    swarm = with_clients(make_cluster(1, 1, shoald=programs / "shoald"))
+    ufw = real_ufw(host(swarm, "w1"), tmp_path / "ufw")
+    ufw("allow", "4789/udp")
+    publish(swarm)
+    ufw("--force", "enable")
+    before = running(swarm, "m1", "w1")
+    commands = [text.split("`")[1] for level, text in check(swarm) if level == "error"]
+    assert commands == [f"ufw allow {port}/{protocol}" for port in sorted(ALL) for protocol in ("tcp", "udp")]
+    for command in commands[2:]:
+        ufw(*command.split()[1:])
+    shutil.rmtree(programs)
+    shutil.copytree(BIN, programs)
+    with dial(host(swarm, "hub"), W1, 5432) as connection:
+        swarm.tool("stop", "w1")
+        swarm.tool("start", "w1")
+        wait_table(swarm, ALL - {5432}, ALL - {5432})
+        assert talk(connection)
+    assert running(swarm, "m1", "w1") == before and {level for level, _ in check(swarm)} == {"ok"}
 
 
 def test_the_check_does_not_wait_for_a_daemon_that_hangs(swarm):
