@@ -13,6 +13,7 @@
 #include "base/limits/network/firewall.h"
 #include "base/mem.h"
 #include "main/daemon.h"
+#include "main/daemon_flags.h"
 #include "model/wire/blocked_proxy.h"
 #include "net/firewall/admission.h"
 #include "net/firewall/foreign_firewall.h"
@@ -109,10 +110,10 @@ static bool closed_report(void *arg, const struct net_closed_port *p)
 	return true;
 }
 
-static int ports_report(const struct daemon_options *o, const struct net_host *h,
-			const struct host_check *c, struct err *e)
+static int ports_report(const char *exec_root, const struct net_host *h, const struct host_check *c,
+			struct err *e)
 {
-	auto_free char *consent = xasprintf("%s/" CONSENT_FILE, o->exec_root);
+	auto_free char *consent = xasprintf("%s/" CONSENT_FILE, exec_root);
 	struct ports_report r = {.check = c,
 				 .filtered = net_admission_exists(h),
 				 .level = access(consent, F_OK) == 0 ? FINDING_WARNING
@@ -138,6 +139,8 @@ static int ports_report(const struct daemon_options *o, const struct net_host *h
 
 void daemon_firewall_check(const struct daemon_options *o, const struct host_check *c)
 {
+	/* An invalid configuration leaves the options unset. */
+	const char *exec_root = o->exec_root ? o->exec_root : DAEMON_EXEC_ROOT;
 	char tag[NET_TAG_MAX + 1];
 	const struct net_host host = {.netns_fd = -1, .tag = tag};
 	json_auto_t *info = NULL;
@@ -150,10 +153,10 @@ void daemon_firewall_check(const struct daemon_options *o, const struct host_che
 	}
 	info = daemon_info(o);
 	blocked_proxy_report(info, c);
-	net_tag_from(o->exec_root, tag);
+	net_tag_from(exec_root, tag);
 	if (!net_host_has_firewall(&host))
 		report(c, FINDING_OK, "none, so published ports are open to all hosts", NULL);
-	else if (ports_report(o, &host, c, &e) < 0)
+	else if (ports_report(exec_root, &host, c, &e) < 0)
 		report(c, FINDING_SKIPPED, err_text(&e), NULL);
 	else
 		report(c, FINDING_OK, "its input rules also apply to published ports", NULL);

@@ -4,6 +4,7 @@
  * containers.c and images.c simulate the rest.
  */
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_firewall.h"
 #include "agent/engine/engine_git.h"
 #include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_nat.h"
@@ -107,6 +108,19 @@ struct restic_image_run *engine_restic_image_load(struct engine *engine,
 void engine_restic_image_cancel(struct restic_image_run *r)
 {
 	abort();
+}
+
+/* ---- The host's firewall ---- */
+
+bool engine_has_firewall(struct engine *e)
+{
+	return false;
+}
+
+bool engine_closed_ports(struct engine *e, const struct engine_ports *ports,
+			 void (*done)(void *arg, const struct strs *found), void *arg)
+{
+	return false;
 }
 
 /* ---- Overlay networks ---- */

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine_events.h"
+#include "agent/engine/engine_firewall.h"
 #include "agent/engine/engine_exec.h"
 #include "agent/engine/engine_logs.h"
 #include "agent/engine/engine_networks.h"
@@ -673,6 +674,17 @@ bool engine_host_forwards(void)
 const char *engine_file_system_name(const char *path)
 {
 	return "tmpfs";
+}
+
+bool engine_has_firewall(struct engine *engine)
+{
+	return false;
+}
+
+bool engine_closed_ports(struct engine *engine, const struct engine_ports *ports,
+			 void (*done)(void *arg, const struct strs *found), void *arg)
+{
+	return false;
 }
 
 void engine_info(struct engine *e, struct engine_info *ret)
