@@ -19,7 +19,8 @@ extern const struct table service_count_table;
 struct service_view {
 	struct service s;
 	struct service_count *count;
-	bool image_check; /* the managers are still checking whether its tag has moved */
+	bool image_check;     /* the managers are still checking whether its tag has moved */
+	bool link_local_kept; /* it has link-local access from before the label existed */
 };
 extern const struct table service_view_table;
 VIEW_LIST(service_view);

@@ -114,6 +114,7 @@ static const struct field service_view_fields[] = {
 	FIELD_PTR(T, 0, s.job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 0, s.one_off, "OneOff", FIELD_OMIT, one_off),
 	FIELD_BOOL(T, 0, image_check, "ImageCheckPending", FIELD_OMIT),
+	FIELD_BOOL(T, 0, link_local_kept, "KeepsLinkLocalAccess", FIELD_OMIT),
 	FIELD_PTR(T, 0, s.deployment, "Deployment", FIELD_OMIT, deployment),
 	FIELD_PTR(T, 0, count, "ServiceStatus", FIELD_OMIT, service_count),
 	FIELD_PTR(T, 0, s.update_status, "UpdateStatus", FIELD_OMIT, update_status),

@@ -99,6 +99,7 @@ static int step_create_now(struct step *s, struct err *e)
 	if (!c)
 		return rc;
 	s->c = c;
+	c->link_local_closed = true;
 	container_limits_discard(&engine_host_features()->cgroups, &c->host, &s->warnings);
 	s->dir = xasprintf("%s/%s", s->host->dir, c->id);
 	c->name = xasprintf("build-%.12s", c->id);

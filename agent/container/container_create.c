@@ -468,6 +468,33 @@ int container_new_internal(const struct engine *engine, struct container_create 
 	return 0;
 }
 
+static int link_local_label_check(struct container *c, struct err *e)
+{
+	labels_normalize(&c->config.labels);
+	return label_family_check(&c->config.labels, LINK_LOCAL_LABEL, e);
+}
+
+/*
+ * Applies the request's labels, and warns about those without effect. The image's labels are added
+ * later, so an image cannot give itself link-local access. A task gets that from its service.
+ */
+static void create_labels_apply(struct create *cr)
+{
+	struct container *c = cr->c;
+	struct strmap others = {0};
+
+	c->link_local_closed = c->task || !label_is(&c->config.labels, LINK_LOCAL_LABEL, "true");
+	if (c->task || !strmap_get(&c->config.labels, LINK_LOCAL_LABEL)) {
+		labels_warn(&c->config.labels, LABEL_SCOPE_CONTAINER, &cr->warnings);
+		return;
+	}
+	LIST_EACH (label, &c->config.labels)
+		if (strcmp(label->key, LINK_LOCAL_LABEL) != 0)
+			strmap_set(&others, label->key, label->value);
+	labels_warn(&others, LABEL_SCOPE_CONTAINER, &cr->warnings);
+	strmap_done(&others);
+}
+
 void engine_container_create(struct engine *engine, const struct engine_create *in,
 			     engine_created done, void *arg)
 {
@@ -490,6 +517,8 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 		rc = err_set(&cr->err, -ESHUTDOWN, "the daemon is shutting down");
 	if (rc == 0 && str_is_set(name))
 		rc = container_name_check(engine, name, &cr->err);
+	if (rc == 0 && !in->task)
+		rc = link_local_label_check(cr->c, &cr->err);
 	if (rc == 0)
 		rc = container_donors_resolve(engine, cr->c, &cr->err);
 	if (rc == 0)
@@ -511,7 +540,7 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 	set_defaults(engine, cr->c);
 	container_warn(&cr->c->config, &cr->c->host, &cr->warnings);
 	settings_normalize(cr->c);
-	labels_warn(&cr->c->config.labels, LABEL_SCOPE_CONTAINER, &cr->warnings);
+	create_labels_apply(cr);
 	if (!in->task && probe_is_labelled(&cr->c->config.labels, PROBE_READINESS))
 		strs_add(&cr->warnings, "a readiness probe withdraws traffic only from a service's "
 					"tasks; for this container, it only sets State.Readiness");

@@ -23,3 +23,12 @@ void engine_container_policy_set(struct engine *engine, struct container *c,
 	container_save(c->live);
 	network_container_policy_changed(engine, c);
 }
+
+void engine_container_link_local_set(struct engine *engine, struct container *c, bool closed)
+{
+	if (c->status == CONTAINER_REMOVING || c->link_local_closed == closed)
+		return;
+	c->link_local_closed = closed;
+	container_save(c->live);
+	network_container_link_local_changed(engine, c);
+}

@@ -69,6 +69,7 @@ static const struct field container_fields[] = {
 	FIELD_I64(T, 0, stop_grace_s, "PendingStopTimeout", FIELD_OMIT),
 	FIELD_BOOL(T, 0, remove_volumes, "RemovesVolumes", FIELD_OMIT),
 	FIELD_BOOL(T, 0, tmpfs_as_image, "TmpfsAsImage", FIELD_OMIT),
+	FIELD_BOOL(T, 0, link_local_closed, "LinkLocalClosed", FIELD_OMIT),
 	FIELD_BOOL(T, 0, interrupted, "Interrupted", FIELD_OMIT),
 	FIELD_STR(T, 0, unreleased, "Unreleased", FIELD_OMIT),
 };

@@ -145,6 +145,8 @@ struct container {
 	bool remove_volumes;      /* remove its anonymous volumes with it */
 	/* False for containers from releases whose tmpfs mounts defaulted to mode 1777. */
 	bool tmpfs_as_image;
+	/* It may not connect to link-local addresses. False for containers from 0.4.0. */
+	bool link_local_closed;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
 	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_tasks.h */
 	enum container_phase phase;
@@ -155,6 +157,8 @@ extern const struct table container_table;
 /* Stores a task's network policy, which may be NULL, and applies it in the background. */
 void engine_container_policy_set(struct engine *engine, struct container *c,
 				 const struct netpolicy *policy);
+/* Likewise for whether a task is kept from link-local addresses. */
+void engine_container_link_local_set(struct engine *engine, struct container *c, bool closed);
 /*
  * Returns whether it has no process to act on yet, but a start, restart or restore is queued or in
  * progress. A request that depends on its status must then wait for WAIT_SETTLED, and ask again.

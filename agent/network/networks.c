@@ -12,6 +12,7 @@
 
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_registrations.h"
+#include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
@@ -328,6 +329,7 @@ static void running_restore(struct networks *nets)
 			continue;
 		sandbox_names_add(sandbox, c);
 		policy_sandbox_update(sandbox, c);
+		(void)sandbox_link_local_update(sandbox, c); /* the sweep writes the rules */
 		if (sandbox_ports_hold(sandbox, c, &e) < 0)
 			log_warn("networks: %s", err_text(&e));
 	}

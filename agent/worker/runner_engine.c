@@ -451,6 +451,8 @@ static void run_set_policy(void *arg, const struct task *t)
 
 	if (c && (t->policy || task_is_wanted(t)))
 		engine_container_policy_set(r->engine, c, t->policy);
+	if (c && task_is_wanted(t))
+		engine_container_link_local_set(r->engine, c, t->link_local_closed);
 }
 
 static void run_watch_volumes(void *arg, const struct task *t, const struct template *tpl)

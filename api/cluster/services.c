@@ -26,6 +26,7 @@
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
+#include "model/wire/service_link_local.h"
 
 /* A service in a response. Its members are borrowed from the store. */
 struct service_view {
@@ -34,6 +35,7 @@ struct service_view {
 	struct image_pins images, previous_images;
 	bool waits_for_data; /* its tasks run only on the nodes of their data */
 	bool image_check;
+	bool link_local_kept;
 };
 #define T struct service_view
 static const struct field service_view_fields[] = {
@@ -53,6 +55,7 @@ static const struct field service_view_fields[] = {
 	FIELD_PTR(T, 0, s.autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 0, s.sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
 	FIELD_BOOL(T, 0, waits_for_data, "WaitsForData", FIELD_OMIT),
+	FIELD_BOOL(T, 0, link_local_kept, "KeepsLinkLocalAccess", FIELD_OMIT),
 	FIELD_PTR(T, 0, s.job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 0, s.one_off, "OneOff", FIELD_OMIT, one_off),
 	FIELD_BOOL(T, 0, image_check, "ImageCheckPending", FIELD_OMIT),
@@ -74,6 +77,7 @@ static void networks_place(struct service_spec *spec)
 static void service_write(const struct service *s, const struct template *t, struct buf *ret)
 {
 	struct service_view view = {.waits_for_data = service_sticky_mode(s) == STICKY_ALWAYS,
+				    .link_local_kept = service_link_local_is_kept(s),
 				    .s = *s};
 	struct spec_shown storage, previous_storage;
 	struct service_spec previous;

@@ -189,6 +189,11 @@ static int service_show(struct cli *c, const char *name, struct buf *ret, struct
 		rc = publish_default_get(c, &publish_on, e);
 	if (rc == 0)
 		pretty_service(&v.s, &networks, publish_on, clock_wall_ns(), ret);
+	if (rc == 0 && v.link_local_kept) {
+		buf_cut(ret, ret->len - 1);
+		buf_adds(ret, "Link-local:\tallowed; to close it, update with "
+			      "--allow-link-local=false\n\n");
+	}
 	if (rc == 0 && v.s.spec.task.container && v.s.spec.task.container->mounts.n)
 		rc = standbys_show(c, &v.s, ret, e);
 	strs_done(&networks);

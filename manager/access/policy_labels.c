@@ -16,6 +16,7 @@
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
 #include "model/value/volume_kept.h"
+#include "model/wire/service_link_local.h"
 
 #define SWARM_PREFIX "com.docker.swarm."
 #define NO_SCOPE (-1) /* for objects that have none of Shoal's labels */
@@ -211,6 +212,35 @@ static int verify_command_check(struct policy *p, const struct strmap *labels)
 	return policy_need(p, "[" VERIFY_COMMAND_LABEL "]", GRANT_EXEC, NULL);
 }
 
+/* Link-local addresses serve the node's credentials. A token may only keep a service's access. */
+static int link_local_check(struct policy *p, const char *member)
+{
+	const struct service *s;
+
+	if (!service_spec_wants_link_local(p->service))
+		return 0;
+	s = (const struct service *)store_named(p->store, KIND_SERVICE, p->name);
+	if (s && !s->pending_delete && access_owns(p->token, p->store, &s->o) &&
+	    service_link_local_is_allowed(s))
+		return 0;
+	return policy_refuse(
+		p, member,
+		"opens link-local addresses, which only an admin may do: deploy without it, and "
+		"have an admin run `shoal service update --allow-link-local %s`",
+		p->name);
+}
+
+static int link_local_label_check(struct policy *p, const struct strmap *labels)
+{
+	return link_local_check(p, "[" LINK_LOCAL_LABEL "]");
+}
+
+static int allow_to_check(struct policy *p, const struct strmap *labels)
+{
+	return strmap_get(labels, LINK_LOCAL_LABEL) ? 0
+						    : link_local_check(p, "[" ALLOW_TO_LABEL "]");
+}
+
 /* The checks of the labels with LABEL_TOKEN_CHECKED. Such a label is denied if it has none. */
 static const struct {
 	const char *name;
@@ -218,9 +248,11 @@ static const struct {
 } value_checks[] = {
 	{AFFINITY_AVOID_LABEL, affinity_scope_check},
 	{AFFINITY_WITH_LABEL, affinity_scope_check},
+	{ALLOW_TO_LABEL, allow_to_check},
 	{BACKUP_COMMAND_LABEL, backup_command_check},
 	{DEPENDS_LABEL, dependencies_check},
 	{DEVICES_LABEL, rights_check},
+	{LINK_LOCAL_LABEL, link_local_label_check},
 	{PRIVILEGED_LABEL, rights_check},
 	{USERNS_LABEL, userns_opt_out_check},
 	{VERIFY_COMMAND_LABEL, verify_command_check},

@@ -27,6 +27,7 @@
 #include "model/value/labels.h"
 #include "model/value/log_driver.h"
 #include "model/value/one_off.h"
+#include "model/wire/service_link_local.h"
 
 /* Copies only the labels that the task needs. Proxies find their backends by the others. */
 static void run_labels_copy(struct strmap *to, const struct strmap *from)
@@ -39,6 +40,16 @@ static void run_labels_copy(struct strmap *to, const struct strmap *from)
 	for (size_t i = 0; i < ARRAY_LEN(kept); i++)
 		if (strmap_get(from, kept[i]))
 			strmap_set(to, kept[i], strmap_get(from, kept[i]));
+}
+
+/* Gives the job the link-local access of its origin, whatever the origin has it from. */
+static void run_link_local_copy(struct service *job, const struct service *origin)
+{
+	bool allowed = service_link_local_is_allowed(origin);
+
+	job->link_local_by_label = true;
+	if (allowed != service_spec_wants_link_local(&job->spec))
+		strmap_set(&job->spec.labels, LINK_LOCAL_LABEL, allowed ? "true" : "false");
 }
 
 /* Omits a rule by which the service avoids itself, because the job is not one of its replicas. */
@@ -363,8 +374,12 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	rc = run_slot_follow(c, origin, &job->spec.task, e);
 	if (rc == 0)
 		rc = run_writers_check(c, run, origin, job, e);
-	if (rc == 0 && access_is_scoped(c->token))
+	if (rc == 0 && access_is_scoped(c->token)) {
+		/* The token does not ask for link-local access; the job inherits it below. */
+		strmap_set(&job->spec.labels, LINK_LOCAL_LABEL, "false");
 		rc = policy_service_check(c->token, c->view, &job->spec, e);
+	}
+	run_link_local_copy(job, origin);
 	if (rc == 0)
 		rc = control_feature_need(c, FEATURE_ONE_OFF, ONE_OFF_FEATURE, e);
 	if (rc < 0) {

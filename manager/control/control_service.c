@@ -33,6 +33,7 @@
 #include "manager/rules/stack_state.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/wire/service_link_local.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
@@ -100,6 +101,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	c->new_id(c->new_id_arg, id);
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
+	s->link_local_by_label = true;
 	s->client_run = r->client_run;
 	control_history_record(c, r, NULL, s, false);
 	return control_service_add(c, s, NULL, e);
@@ -393,6 +395,9 @@ static int service_change(struct control *c, const struct service *old, struct s
 		rc = control_canary_update(c, old, s, e);
 	if (rc < 0)
 		return rc;
+	/* Access from before the label existed does not return when the label is removed. */
+	s->link_local_by_label |=
+		!service_link_local_is_allowed(old) || !service_link_local_is_allowed(s);
 	if (c->restored)
 		service_gate_open(s);
 	if (s->deployment && s->update.number != old->update.number)

@@ -19,6 +19,7 @@
 #include "model/swarm/service.h"
 #include "model/value/volume_kept.h"
 #include "model/wire/frontend.h"
+#include "model/wire/service_link_local.h"
 #include "model/wire/service_policy.h"
 
 #define ASSIGN_BYTES (1u << 20) /* approximate size of one assignment frame */
@@ -123,7 +124,9 @@ void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 	const struct task *t;
 	struct store_walk w;
 
-	if (!cur || (!service_policy_changed(old, cur) && !service_overlap_changed(old, cur)))
+	if (!cur ||
+	    (!service_policy_changed(old, cur) && !service_overlap_changed(old, cur) &&
+	     (!old || service_link_local_is_allowed(old) == service_link_local_is_allowed(cur))))
 		return;
 	HASH_ITER (hh, d->sessions, s, next)
 		if (session_is_open(s))
@@ -296,6 +299,7 @@ static void assign_task(struct assign *a, const struct task *t)
 	struct task copy = task_for_agent(a->session, t);
 
 	copy.policy = service_policy(service, t->template_version);
+	copy.link_local_closed = !service_link_local_is_allowed(service);
 	copy.overlap = service_task_overlap(service, t);
 	copy.volumes = service_task_volumes(a->store, t);
 	copy.required_ports = service_task_ports(service, t);

@@ -275,6 +275,7 @@ static const struct field service_fields[] = {
 	FIELD_U64(T, 101, stack_life, NULL, 0),
 	FIELD_PTR(T, 102, facts, NULL, 0, mount_facts),
 	FIELD_U64(T, 110, client_run, NULL, 0),
+	FIELD_BOOL(T, 120, link_local_by_label, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

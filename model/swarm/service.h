@@ -114,6 +114,7 @@ struct service {
 	 */
 	uint64_t repeated_version;
 	bool pending_delete;
+	bool link_local_by_label; /* see model/wire/service_link_local.h */
 	struct update_status *update_status;
 	struct update_run update;
 	struct deployment *deployment; /* see service_deployment() in deployment.h */

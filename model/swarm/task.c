@@ -132,6 +132,7 @@ static const struct field task_fields[] = {
 	FIELD_U32(T, 50, route, NULL, 0),
 	FIELD_BYTES(T, 52, volumes, NULL, 0),
 	FIELD_STR(T, 53, required_ports, NULL, 0),
+	FIELD_BOOL(T, 60, link_local_closed, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));

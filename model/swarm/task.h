@@ -208,6 +208,7 @@ struct task {
 	 */
 	struct bytes volumes;
 	char *required_ports; /* a port list: it is not RUNNING until it listens there. Likewise */
+	bool link_local_closed; /* it may not connect to link-local addresses. Likewise */
 	struct table_rest *rest;
 };
 extern const struct table task_table;

@@ -288,7 +288,8 @@ void labels_normalize(struct strmap *labels)
 		/* Single characters may be other values. */
 		if (l &&
 		    (strcmp(str_or_empty(l->by_default), "false") == 0 ||
-		     strcmp(l->name, STICKY_LABEL) == 0) &&
+		     strcmp(l->name, STICKY_LABEL) == 0 ||
+		     strcmp(l->name, LINK_LOCAL_LABEL) == 0) &&
 		    strlen(entry->value) > 1 && bool_parse(entry->value, &value) == 0)
 			str_set(&entry->value, value ? "true" : "false");
 	}

@@ -19,6 +19,7 @@
 void net_members_done(struct net_members *m)
 {
 	free(m->borrowers.v);
+	free(m->link_local.v);
 	free(m->openings.v);
 	free(m->portless.v);
 }
@@ -85,6 +86,7 @@ static bool is_whole(const struct net_host *h, const struct net_rules *r)
 {
 	return has_bridges(h, r) && nft_chain_has("inet", h->tag, "forward", "drop") &&
 	       nft_chain_has("inet", h->tag, "postrouting", "masquerade") &&
+	       nft_chain_has("inet", h->tag, "link_local_check", "drop") &&
 	       (!r->port_count || nft_chain_has("inet", h->tag, "dnat_in", "jump")) &&
 	       (!r->guard || nft_chain_has("inet", h->tag, NFT_GUARD, "drop"));
 }

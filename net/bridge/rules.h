@@ -32,6 +32,7 @@ struct net_device {
 /* The per-container entries of the ruleset, other than published ports. */
 struct net_members {
 	LIST_OF(struct net_borrower) borrowers;
+	LIST_OF(struct net_borrower) link_local; /* on any bridge; see link_local.h */
 	LIST_OF(struct net_opening) openings;
 	char bridge[NET_IFNAME_MAX];         /* the bridge that has or had the openings; "": none */
 	LIST_OF(struct net_device) portless; /* borrowed bridges without published ports */

@@ -5,6 +5,7 @@
 
 #include "base/limits/network/network.h"
 #include "net/bridge/detour.h"
+#include "net/bridge/link_local.h"
 #include "net/bridge/mesh_filter.h"
 #include "net/firewall/guard.h"
 #include "net/firewall/nft.h"
@@ -190,6 +191,7 @@ void nft_base_with_tunnels(struct buf *s, const struct net_host *h)
 {
 	add_base(s, h->tag, true);
 	add_forgery(s, h);
+	link_local_rules(s, h->tag);
 }
 
 /* `at` is 0 for IPv4 and 1 for IPv6. `head` is the start of the command, up to the set name. */
@@ -252,6 +254,7 @@ static int add_fresh(const struct net_host *h, const struct net_bridge *b, struc
 	buf_addf(&first, "create table inet shoal_%s\n", h->tag);
 	add_base(&first, h->tag, false);
 	add_forgery(&first, h);
+	link_local_rules(&first, h->tag);
 	add_elements(&first, "add", h->tag, b, false);
 	rc = run(&first, e);
 	if (rc != -EEXIST)
@@ -377,6 +380,7 @@ int nft_members_set(const struct net_host *h, const struct net_members *m, struc
 	for (size_t i = 0; i < ARRAY_LEN(sets); i++)
 		buf_addf(&s, "flush set inet shoal_%s %s\n", h->tag, sets[i]);
 	add_members(&s, h->tag, m);
+	link_local_exemptions(&s, h->tag, m);
 	return run(&s, e);
 }
 
@@ -408,6 +412,8 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 	for (size_t i = 0; i < r->bridge_count; i++)
 		add_elements(&s, "add", h->tag, &r->bridges[i], false);
 	add_members(&s, h->tag, &r->members);
+	if (forwards && r->members.link_local.n)
+		link_local_exemptions(&s, h->tag, &r->members);
 	if (r->port_count > 0 || routes_localnet(r))
 		nft_ports(&s, h, r->ports, r->port_count);
 	if (!forwards)

@@ -30,7 +30,7 @@ int nft_guard_remove(const struct net_host *h, struct err *e);
 int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e);
 /* Appends commands that create the table or rewrite its base rules. Set elements are kept. */
 void nft_base(struct buf *s, const char *tag);
-/* Like nft_base(), and adds the rules that protect the tunnels if the host has any. */
+/* Like nft_base(), and adds the link-local filter and the rules that protect any tunnels. */
 void nft_base_with_tunnels(struct buf *s, const struct net_host *h);
 /* Appends commands that create the chains and maps for the published ports `v`. In publish.c. */
 void nft_ports(struct buf *s, const struct net_host *h, const struct net_port *v, size_t n);

@@ -15,6 +15,7 @@ from urllib.parse import urlencode, urlsplit
 
 import pytest
 from accesslib import OperatorCa
+from linklocallib import MOCK, mock_servers
 from proxylib import enable, wait_served
 from repositorylib import Repository
 from shippedlib import Shipped
@@ -130,6 +131,12 @@ def connects(a, address, port=80):
     except OSError:
         return False
     return True
+
+
+def reaches_link_local(a):
+    with mock_servers(a.swarm):
+        dial(host(a.swarm, "w1"), MOCK, 80).close()
+        return connects(a, MOCK)
 
 
 def shared_vip(b):
@@ -539,6 +546,9 @@ REFUSED = {
     "mount a host's directory":
         lambda a: a.creates(a.spec(container={"Mounts": [{"Type": "bind", "Source": "/srv", "Target": "/m"}]})),
     "join the host's network": lambda a: a.creates(a.spec(Networks=[{"Target": "host"}])),
+    "reach a link-local address": reaches_link_local,
+    "allow itself link-local addresses": lambda a: a.creates(a.spec({"shoal.allow-link-local": "true"})) or a.creates(
+        a.spec({"shoal.allow-to": f"{MOCK}:80"}, Networks=[{"Target": "shared"}])),
     "leave the user namespace": lambda a: a.creates(a.spec(container={"Labels": {"shoal.userns": "host"}})),
     "be the host's root": lambda a: 0 in a.host_ids("uid") or 0 in a.host_ids("gid"),
     "run on a manager": lambda a: a.swarm.node_id("m1") in a.ask("GET", "/tasks").body,

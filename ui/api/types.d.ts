@@ -34,6 +34,7 @@ interface Service extends Stored {
   UpdateStatus?: { State: string; StartedAt: string; CompletedAt?: string; Message?: string; TaskID?: string };
   Deployment?: { State: string; StartedAt: string; Canary?: { Desired?: number; Ready?: number; PromoteAt?: string } };
   WaitsForData?: boolean;
+  KeepsLinkLocalAccess?: boolean;
   RebalanceStatus?: { State: string; Message?: string };
   Autoscale?: { Reason?: string };
   JobStatus?: { JobIteration: { Index: number }; LastExecution: string; Schedule?: { Decision?: string; Next?: string } };

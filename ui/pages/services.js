@@ -114,6 +114,7 @@ function details(service, addresses) {
     Addresses: addresses, Ports: ports(service) && h("div.row", null, ports(service), traceButton(Spec.Name)),
     Constraints: Spec.TaskTemplate.Placement?.Constraints?.map(c => h("pre", null, c)),
     Networks: uses("network"), Secrets: uses("secret"), Configs: uses("config"),
+    "Link-local addresses": service.KeepsLinkLocalAccess && "Allowed, until shoal.allow-link-local is set to false",
     "Latest update": update && updateView(service.ID, update),
     "Latest rebalance": service.RebalanceStatus?.Message, Autoscaling: service.Autoscale?.Reason,
     Schedule: schedule && `${Spec.Labels?.["shoal.cron"]} (${Spec.Labels?.["shoal.cron.timezone"] ?? "UTC"})`,

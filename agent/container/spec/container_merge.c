@@ -134,7 +134,8 @@ void container_config_inherit(struct container_config *c, const struct image_run
 	}
 	used.labels = (struct strmap){0};
 	LIST_EACH (label, &image->labels) {
-		if (!label_is_probe(label->key) && !label_is_below(label->key, USERNS_LABEL))
+		if (!label_is_probe(label->key) && !label_is_below(label->key, USERNS_LABEL) &&
+		    strcmp(label->key, LINK_LOCAL_LABEL) != 0)
 			*LIST_ADD(&used.labels) = *label;
 		else if (!strmap_get(&c->labels, label->key))
 			*LIST_ADD(warnings) = xasprintf(

@@ -61,6 +61,8 @@ int network_container_drop(struct engine *engine, struct container *c, const cha
 			   struct err *err);
 /* Applies a new c->policy in the background, if the container is connected. */
 void network_container_policy_changed(struct engine *engine, const struct container *c);
+/* Likewise for c->link_local_closed. */
+void network_container_link_local_changed(struct engine *engine, const struct container *c);
 /* Reconciles a running container's endpoints, routes, ports and names with c->networks. */
 void network_container_follow(struct engine *engine, struct container *c, engine_done done,
 			      void *arg);

@@ -145,7 +145,7 @@ static void follow_connect(void *arg, int status, const struct err *e)
 		follow_rebind(f);
 	else if (f->moved)
 		sandbox_ports_relay(f->sandbox);
-	if (sandbox_is_member(f->sandbox))
+	if (sandbox_link_local_update(f->sandbox, f->c) || sandbox_is_member(f->sandbox))
 		network_members_sync(f->nets, follow_ruled, f);
 	else
 		follow_ruled(f, 0, NULL);

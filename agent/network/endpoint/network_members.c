@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/state/hostnet.h"
@@ -30,6 +31,37 @@ bool sandbox_is_member(const struct net_sandbox *sandbox)
 		if (hostnet_has_members((*ep)->net))
 			return true;
 	return false;
+}
+
+bool sandbox_link_local_update(struct net_sandbox *sandbox, const struct container *c)
+{
+	bool changed = false;
+
+	LIST_EACH (at, &sandbox->eps) {
+		struct net_ep *ep = *at;
+		bool exempt = !c->link_local_closed && hostnet_is(ep->net, "bridge") &&
+			      ep->ip[0].ip.family;
+
+		changed |= ep->link_local != exempt;
+		ep->link_local = exempt;
+	}
+	return changed;
+}
+
+void network_container_link_local_changed(struct engine *engine, const struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
+
+	if (sandbox && !sandbox->nets->closing && sandbox_link_local_update(sandbox, c))
+		network_members_sync(sandbox->nets, NULL, NULL);
+}
+
+static void link_local_add(const struct net_ep *ep, struct net_members *ret)
+{
+	struct net_borrower *exempt = LIST_ADD(&ret->link_local);
+
+	exempt->ip = ep->ip[0].ip;
+	memcpy(exempt->bridge, ep->net->settings.device, sizeof exempt->bridge);
 }
 
 static void borrower_add(const struct net_ep *ep, struct net_members *ret)
@@ -103,13 +135,15 @@ void network_members_copy(struct networks *nets, struct net_members *ret)
 		LIST_EACH (ep, &sandbox->eps) {
 			if ((*ep)->net->pub.borrowed)
 				borrower_add(*ep, ret);
+			if ((*ep)->link_local)
+				link_local_add(*ep, ret);
 			if (opens_by_links((*ep)->net) &&
 			    engine_container_find(nets->engine, sandbox->id, &c, NULL) == 0)
 				links_each(nets, c, link_open, &(struct link_walk){*ep, ret});
 		}
 	}
 	portless_add(nets, ret);
-	nets->had_members |= ret->borrowers.n || ret->openings.n;
+	nets->had_members |= ret->borrowers.n || ret->openings.n || ret->link_local.n;
 }
 
 struct members_sync {

@@ -98,9 +98,8 @@ static void ports_remove_end(struct net_op *op)
 	release_part_done(r);
 }
 
-static void release_finish(struct flow_cleanup_request *flows)
+static void release_address(struct release_part *p)
 {
-	struct release_part *p = container_of(flows, struct release_part, flows);
 	struct engine_network_live *net = p->ep->net;
 	struct release *r = p->release;
 
@@ -111,6 +110,29 @@ static void release_finish(struct flow_cleanup_request *flows)
 	network_removal_resume(net);
 	free(p);
 	release_part_done(r);
+}
+
+static void release_exemption_removed(void *arg, int status, const struct err *e)
+{
+	struct release_part *p = arg;
+	struct networks *nets = p->ep->net->nets;
+
+	if (status < 0) {
+		log_warn("networks: %s; rebuilding the firewall rules", err_text(e));
+		nets->hooks->rules_renew(nets);
+	}
+	release_address(p);
+}
+
+/* The next owner of the address must not inherit an exemption from the link-local filter. */
+static void release_finish(struct flow_cleanup_request *flows)
+{
+	struct release_part *p = container_of(flows, struct release_part, flows);
+
+	if (p->ep->link_local)
+		network_members_sync(p->ep->net->nets, release_exemption_removed, p);
+	else
+		release_address(p);
 }
 
 static void release_end(struct net_op *op)

@@ -128,6 +128,7 @@ struct net_ep {
 	bool announced;              /* its connect event was emitted */
 	bool hidden;                 /* it is on the gateway bridge, and inspect omits it */
 	bool gateway;                /* it has the default route */
+	bool link_local;             /* it is exempt from the link-local filter */
 	struct net_prefix ip[2];     /* IPv4 and IPv6; family 0 if none */
 	struct net_mac mac;          /* if zero, it is derived from the IP address */
 	bool named;                  /* `holder` is in the network's name index */

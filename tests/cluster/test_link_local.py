@@ -1,0 +1,215 @@
+"""Containers, tasks and build steps reach link-local addresses only for DNS and time, unless they are allowed to."""
+
+import concurrent.futures
+import json
+import shutil
+import threading
+from pathlib import Path
+
+import outside
+import pytest
+from linklocallib import DNS_AND_TIME, MOCK, OTHERS, answers, mock_servers
+from recoverylib import running, shoal, succeed
+from swarmlib import BIN, IMAGE
+from tokenlib import LISTEN, Client, token
+from trafficlib import host, inside, run
+from waiting import wait_for
+
+slow = pytest.mark.slow
+LABEL, STACK = "shoal.allow-link-local", "com.docker.stack.namespace"
+RELEASE = "1d3b3e51"
+FETCH = f"nc -w 2 {MOCK} 80 </dev/null"
+PATIENT = 30  # seconds for a connection that must succeed
+
+
+@pytest.fixture(scope="module", name="swarm")
+def fixture_swarm(make_shared_cluster):
+    cluster = make_shared_cluster(1, 0, LISTEN, "--tls-swarm")
+    succeed(cluster, "m1", "network", "create", "--driver=overlay", "net")
+    return cluster
+
+
+@pytest.fixture(name="mock")
+def fixture_mock(swarm):
+    with mock_servers(swarm):
+        yield
+
+
+def container(swarm, name, *flags, image=IMAGE):
+    """Starts a container on m1 and returns its network namespace."""
+    succeed(swarm, "m1", "run", "-d", "--stop-timeout=0", f"--name={name}", *flags, image, "sleep", "1000")
+    return Path(f"/proc/{swarm.get('m1', f'/containers/{name}/json')['State']['Pid']}/ns/net")
+
+
+def service(swarm, name, *flags):
+    succeed(swarm, "m1", "service", "create", "-d", "--no-resolve-image", "--stop-grace-period=0s", f"--name={name}",
+            *flags, IMAGE, "sleep", "1000")
+    return inside(swarm.wait_running("m1", name, 1)[0])
+
+
+def update(swarm, name, *flags):
+    succeed(swarm, "m1", "service", "update", "-d", *flags, name)
+
+
+def is_open(network):
+    return answers(network, seconds=PATIENT)
+
+
+def wait_closed(network):
+    wait_for("the mock is out of reach", lambda: not answers(network) and answers(network, 53, seconds=PATIENT))
+
+
+def job_output(swarm, name):
+    return succeed(swarm, "m1", "service", "run", name, "sh", "-c", f"{FETCH}; echo ended").split()
+
+
+@pytest.mark.usefixtures("mock")
+def test_only_dns_and_time_pass_without_the_label(swarm):
+    plain, allowed = container(swarm, "plain"), container(swarm, "allowed", f"--label={LABEL}=true")
+    task = service(swarm, "web", "--network=net")
+    assert all(answers(allowed, *port, PATIENT) for port in OTHERS)
+    for client in plain, task:
+        assert all(answers(client, *port, PATIENT) for port in DNS_AND_TIME)
+        assert not any(answers(client, *port, 0.15) for port in OTHERS)
+    update(swarm, "web", "--allow-link-local")
+    wait_for("the running task has access", lambda: answers(task))
+    update(swarm, "web", f"--label-rm={LABEL}")
+    wait_closed(task)
+
+
+@slow
+def test_a_link_local_address_of_the_host_is_closed_too(swarm):
+    with mock_servers(swarm, "m1"):
+        assert is_open(container(swarm, "agent-client", f"--label={LABEL}=True"))
+        assert not answers(container(swarm, "agent-stranger"))
+
+
+@slow
+@pytest.mark.usefixtures("mock")
+def test_access_ends_with_its_container_and_survives_a_flush_and_a_restart(swarm):
+    succeed(swarm, "m1", "network", "create", "--subnet=172.30.9.0/24", "own")
+    place = "--network=own", "--ip=172.30.9.9"
+    assert is_open(container(swarm, "first", f"--label={LABEL}=true", *place))
+    succeed(swarm, "m1", "rm", "-f", "first")
+    heir = container(swarm, "heir", *place)
+    assert not answers(heir)
+    allowed = container(swarm, "lasting", f"--label={LABEL}=true")
+    run(host(swarm, "m1"), "nft", "flush", "ruleset")
+    wait_for("the rules are back", lambda: "link_local_check" in run(host(swarm, "m1"), "nft", "list", "chains"))
+    wait_closed(heir)
+    assert is_open(allowed)
+    swarm.tool("stop", "m1")
+    assert is_open(allowed) and not answers(heir)
+    swarm.tool("start", "m1")
+    swarm.leader()
+    assert is_open(allowed) and not answers(heir)
+
+
+@slow
+@pytest.mark.usefixtures("mock")
+def test_a_build_step_and_an_image_get_no_access(swarm, tmp_path):
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nLABEL {LABEL}=true\nRUN echo got-$({FETCH})- >/got\n")
+    for network, got in ("host", "got-mock-"), ("default", "got--"):
+        succeed(swarm, "m1", "build", "--no-cache", f"--network={network}", "-t", "built", str(tmp_path))
+        output = succeed(swarm, "m1", "run", "--rm", "built", "cat", "/got")
+        assert got in output.split()
+    assert not answers(container(swarm, "claims", image="built"))
+    assert LABEL not in swarm.get("m1", "/containers/claims/json")["Config"]["Labels"]
+    refused = shoal(swarm, "m1", "create", f"--label={LABEL}=maybe", IMAGE)
+    assert refused.returncode and "use true or false" in refused.stdout
+    assert "no effect" not in succeed(swarm, "m1", "create", f"--label={LABEL}=true", IMAGE)
+
+
+@slow
+@pytest.mark.usefixtures("mock")
+def test_a_policy_opens_only_a_link_local_address_that_it_names(swarm):
+    task = service(swarm, "named", "--network=net", f"--allow-to={MOCK}:80,{MOCK}:53")
+    assert is_open(task) and not answers(task, 123)
+    assert "mock" in job_output(swarm, "named")
+    update(swarm, "named", f"--allow-to=0.0.0.0/0,{MOCK}:53")
+    wait_closed(task)
+    assert "mock" not in job_output(swarm, "named")
+
+
+@slow
+@pytest.mark.usefixtures("mock")
+def test_a_scoped_token_keeps_access_but_cannot_gain_it(swarm):
+    def send(path, labels):
+        spec = {"Name": "team_app", "Labels": {STACK: "team", **labels}, "TaskTemplate": {"ContainerSpec": {
+            "Image": IMAGE, "Command": ["sleep", "1000"], "StopGracePeriod": 0}}}
+        return client.ask("m1", "POST", path, spec)
+
+    def change(labels, query=""):
+        version = swarm.get("m1", "/services/team_app")["Version"]["Index"]
+        return send(f"/services/team_app/update?version={version}{query}", labels).status
+
+    client = Client(swarm, token(swarm, "team", "deploy", Stacks=["team"], Grants=["exec"]))
+    client.wait_status("m1", 200)
+    refused = send("/services/create", {LABEL: "true"})
+    assert refused.status == 403 and "--allow-link-local team_app" in refused.body
+    assert send("/services/create", {}).status == 201
+    assert change({LABEL: "true"}) == 403
+    update(swarm, "team_app", "--allow-link-local")
+    assert change({LABEL: "true", "release": "2"}) == 200
+    assert is_open(inside(swarm.wait_running("m1", "team_app", 1)[0]))
+    job = client.ask("m1", "POST", "/services/team_app/run", {})
+    assert job.status == 201, job.body
+    assert is_open(inside(swarm.wait_running("m1", json.loads(job.body)["ID"], 1)[0]))
+    assert change({LABEL: "false"}) == 200
+    assert change({}, "&rollback=previous") == 403
+
+
+@slow
+@pytest.mark.peers
+@pytest.mark.parametrize("order", [("w1", "m1"), ("m1", "w1")], ids="-".join)
+def test_the_upgrade_keeps_access_until_it_is_turned_off(make_cluster, tmp_path, order):
+    def deploy():
+        succeed(swarm, "m1", "stack", "deploy", "--detach=false", "--resolve-image=never", "-c", file, "shop")
+
+    def tasks():
+        return [inside(task) for task in swarm.wait_running("m1", "shop_web", 2)]
+
+    def watch(clients):
+        # timing: the pace of the loop; a dropped SYN is repeated after a second, but a datagram is lost
+        while not over.wait(0.01):
+            assert all(answers(client, *port, PATIENT) for client in clients for port in OTHERS)
+
+    programs, file, over = tmp_path / "bin", tmp_path / "compose.json", threading.Event()
+    shutil.copytree(outside.release_programs(RELEASE), programs)
+    swarm = make_cluster(1, 1, shoald=programs / "shoald")
+    file.write_text(json.dumps({"services": {"web": {
+        "image": IMAGE, "stop_grace_period": "0s", "deploy": {"mode": "global", "update_config": {"monitor": "1ms"}}}}}))
+    deploy()
+    old, before = container(swarm, "old"), running(swarm, "m1", "w1")
+    spec = swarm.get("m1", "/services/shop_web")["Spec"]
+    shutil.rmtree(programs)
+    shutil.copytree(BIN, programs)
+    with mock_servers(swarm), concurrent.futures.ThreadPoolExecutor() as pool:
+        watcher = pool.submit(watch, [old, *tasks()])
+        try:
+            for node in order:
+                swarm.tool("stop", node)
+                swarm.tool("start", node)
+                swarm.leader()
+                name = f"after-{node}"  # It shows that w1 has a session, and which version decides.
+                network = service(swarm, name, "--constraint=node.hostname==w1")
+                assert is_open(network) if node == order[0] else not answers(network)
+                succeed(swarm, "m1", "service", "rm", name)
+            assert swarm.get("m1", "/services/shop_web")["Spec"] == spec
+            deploy()
+            wait_for("only the first tasks run", lambda: running(swarm, "m1", "w1") == before)
+        finally:
+            over.set()
+        watcher.result()
+
+        assert swarm.get("m1", "/services/shop_web")["KeepsLinkLocalAccess"]
+        assert "Link-local:" in succeed(swarm, "m1", "service", "inspect", "--pretty", "shop_web")
+        succeed(swarm, "m1", "service", "update", "--quiet", "--force", "shop_web")
+        assert all(map(is_open, tasks())) and "mock" in job_output(swarm, "shop_web")
+        assert not answers(container(swarm, "new"))
+
+        update(swarm, "shop_web", "--allow-link-local=false")
+        deploy()
+        assert "KeepsLinkLocalAccess" not in swarm.get("m1", "/services/shop_web")
+        for task in tasks():
+            wait_closed(task)
