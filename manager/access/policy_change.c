@@ -201,6 +201,11 @@ static int changed_spec_check(const struct access_token *t, const struct store *
 			    label_is_new(old, svc, label->key))
 				strmap_set(&labels, label->key, label->value);
 		spec.labels = labels;
+	} else if (!old && svc->one_off) { /* it has only the link-local access of its origin */
+		LIST_EACH (label, &svc->spec.labels)
+			strmap_set(&labels, label->key, label->value);
+		strmap_set(&labels, LINK_LOCAL_LABEL, "false");
+		spec.labels = labels;
 	}
 	return policy_service_check(t, s, &spec, e);
 }

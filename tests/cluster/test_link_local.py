@@ -154,7 +154,9 @@ def test_a_scoped_token_keeps_access_but_cannot_gain_it(swarm):
     assert is_open(inside(swarm.wait_running("m1", "team_app", 1)[0]))
     job = client.ask("m1", "POST", "/services/team_app/run", {})
     assert job.status == 201, job.body
-    assert is_open(inside(swarm.wait_running("m1", json.loads(job.body)["ID"], 1)[0]))
+    (task,) = wait_for("the job runs", lambda: [
+        t for t in swarm.tasks("m1", json.loads(job.body)["ID"], running=False) if t["Status"]["State"] == "running"])
+    assert is_open(inside(task))
     assert change({LABEL: "false"}) == 200
     assert change({}, "&rollback=previous") == 403
 
@@ -196,6 +198,7 @@ def test_the_upgrade_keeps_access_until_it_is_turned_off(make_cluster, tmp_path,
                 assert is_open(network) if node == order[0] else not answers(network)
                 succeed(swarm, "m1", "service", "rm", name)
             assert swarm.get("m1", "/services/shop_web")["Spec"] == spec
+            assert "No changes" in succeed(swarm, "m1", "stack", "plan", "--resolve-image=never", "-c", file, "shop")
             deploy()
             wait_for("only the first tasks run", lambda: running(swarm, "m1", "w1") == before)
         finally:
