@@ -198,7 +198,7 @@ def test_the_upgrade_keeps_access_until_it_is_turned_off(make_cluster, tmp_path,
                 assert is_open(network) if node == order[0] else not answers(network)
                 succeed(swarm, "m1", "service", "rm", name)
             assert swarm.get("m1", "/services/shop_web")["Spec"] == spec
-            assert "No changes" in succeed(swarm, "m1", "stack", "plan", "--resolve-image=never", "-c", file, "shop")
+            assert ": no changes" in succeed(swarm, "m1", "stack", "plan", "--resolve-image=never", "-c", file, "shop")
             deploy()
             wait_for("only the first tasks run", lambda: running(swarm, "m1", "w1") == before)
         finally:

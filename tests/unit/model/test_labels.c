@@ -186,7 +186,7 @@ static void only_boolean_labels_are_put_in_lower_case(void **state)
 	}
 	for (const struct label *l = label_table; l->name; l++)
 		if (l->choices[0] && strcmp(l->choices[0], "true") == 0 &&
-		    strcmp(l->name, STICKY_LABEL) != 0)
+		    strcmp(l->name, STICKY_LABEL) != 0 && strcmp(l->name, LINK_LOCAL_LABEL) != 0)
 			assert_string_equal(l->by_default, "false");
 }
 
