@@ -676,13 +676,16 @@ const char *engine_file_system_name(const char *path)
 	return "tmpfs";
 }
 
-bool engine_has_firewall(struct engine *engine)
+/* These two are weak because the stateful fuzzers also link those of the simulation. */
+__attribute__((weak)) bool engine_has_firewall(struct engine *engine)
 {
 	return false;
 }
 
-bool engine_closed_ports(struct engine *engine, const struct engine_ports *ports,
-			 void (*done)(void *arg, const struct strs *found), void *arg)
+__attribute__((weak)) bool engine_closed_ports(struct engine *engine,
+					       const struct engine_ports *ports,
+					       void (*done)(void *arg, const struct strs *found),
+					       void *arg)
 {
 	return false;
 }
