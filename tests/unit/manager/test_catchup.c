@@ -136,21 +136,21 @@ static void writes_commit_at_once_and_are_allocated_afterwards(void **state)
 	leader_start(true);
 	write_commit((struct write){.op.build = create, .id = "kept"});
 	write_commit((struct write){.op.build = create, .id = "dropped"});
-	assert_gets_subnet("kept", "10.0.1.0/24");
-	assert_gets_subnet("dropped", "10.0.2.0/24");
+	assert_gets_subnet("kept", "10.248.1.0/24");
+	assert_gets_subnet("dropped", "10.248.2.0/24");
 	leader_stop();
 
 	held = true;
 	leader_start(false);
 	write_commit((struct write){.op.build = drop, .id = "dropped"});
-	write_commit((struct write){.op.build = create, .id = "heir", .subnet = "10.0.2.0/24"});
+	write_commit((struct write){.op.build = create, .id = "heir", .subnet = "10.248.2.0/24"});
 	write_commit((struct write){.op.build = create, .id = "new"});
 	write_commit((struct write){.op.build = create, .id = "brief"});
 	write_commit((struct write){.op.build = drop, .id = "brief"});
 	assert_int_equal(network("new")->vni, 0);
 	held = false;
-	assert_gets_subnet("heir", "10.0.2.0/24");
-	assert_gets_subnet("new", "10.0.3.0/24");
+	assert_gets_subnet("heir", "10.248.2.0/24");
+	assert_gets_subnet("new", "10.248.3.0/24");
 	check_unique_all(replica_store(replica));
 }
 
@@ -162,7 +162,7 @@ static void the_next_leader_handles_an_abandoned_backlog(void **state)
 	leader_stop();
 	held = false;
 	leader_start(false);
-	assert_gets_subnet("new", "10.0.1.0/24");
+	assert_gets_subnet("new", "10.248.1.0/24");
 }
 
 static void slices_pass(void)
@@ -186,7 +186,7 @@ static void writes_wait_while_the_backlog_is_full(void **state)
 	write_start(&late);
 	held = false;
 	RUN_UNTIL(late.done);
-	assert_gets_subnet("late", "10.0.1.0/24");
+	assert_gets_subnet("late", "10.248.1.0/24");
 }
 
 static int setup(void **state)
