@@ -44,9 +44,9 @@ def mock_servers(swarm, where="hub"):
         yield
 
 
+# timing: one attempt of a poll, or a connection that is expected to be dropped
 def answers(network, port=80, kind=TCP, seconds=0.3):
     """Returns whether the mock answers a client in this namespace."""
-    # timing: one attempt of a poll, or a connection that is expected to be dropped
     with contextlib.suppress(TimeoutError, PermissionError), dial(network, MOCK, port, kind, seconds=seconds) as made:
         if kind == UDP:
             made.send(b"?")
