@@ -35,8 +35,8 @@ ip -n box link set eth0 up
 
 
 def measure(pair, rounds):
-    pair.form(4)
-    pair.a.sh("shoal network create -d overlay --opt encrypted safe")
+    pair.form(4, "")
+    pair.a.sh("shoal network create -d overlay safe")
     pair.service("safe", "safe")
     here, there = (pair.task(host, "safe") for host in pair.both)
     keys = {host: host.sh("wg genkey | tee /run/key | wg pubkey") for host in pair.both}

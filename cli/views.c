@@ -164,6 +164,7 @@ TABLE_DEFINE(swarm_view, swarm_view_fields);
 
 static const struct field info_swarm_fields[] = {
 	FIELD_STR(struct info_swarm, 0, node, "NodeID", 0),
+	FIELD_BOOL(struct info_swarm, 0, encrypted, "Encrypted", 0),
 	FIELD_OBJ(struct info_swarm, 0, cluster, "Cluster", 0, swarm_view),
 };
 static TABLE_DEFINE(info_swarm, info_swarm_fields);

@@ -124,6 +124,7 @@ extern const struct table swarm_view_table;
 /* The daemon's node, from GET /info. */
 struct info_swarm {
 	char *node;
+	bool encrypted;
 	struct swarm_view cluster;
 };
 struct info_view {

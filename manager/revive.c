@@ -324,6 +324,7 @@ static int cluster_renew(const struct store *s, const struct revive_self *self, 
 	str_set(&c->generation.id, self->generation);
 	str_set(&c->generation.node, self->node);
 	/* Encryption may have been turned on since, and this choice would end it on all nodes. */
+	c->plain_restored |= c->plain_accepted;
 	c->plain_accepted = false;
 	if (self->restored)
 		restored_access_suspend(s, c, out);

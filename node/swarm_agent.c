@@ -147,6 +147,8 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	tls_describe(s, d);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
+	d->tunnels_untested = s->state.tunnels_untested;
+	d->cut_off = s->tunnel_result.cut_off;
 	swarm_tunnel_describe(s, d);
 	swarm_routes_describe(s, &d->routes);
 	ret->data_addr = xstrdup(s->state.data_addr);
@@ -237,6 +239,8 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	struct swarm *s = arg;
 
 	engine_encryption_follow(s->config.engine, w);
+	s->tunnel_result.joining = w->joining;
+	s->tunnel_result.encrypted = w->encryption == ENCRYPTION_ON;
 	if (w->data_port && w->data_port != s->state.data_port) {
 		s->state.data_port = w->data_port;
 		swarm_tunnel_apply(s);
@@ -324,9 +328,28 @@ static void on_measured(void *arg, const struct session_measured *m)
 		session_client_measured(s->session, m);
 }
 
+/* Autolock promises that a manager's disk alone gives no access to the swarm. */
+static bool keys_may_be_saved(void *arg)
+{
+	return !((const struct swarm *)arg)->state.wrap.key.n;
+}
+
 static void on_tunnels_tested(void *arg)
 {
-	usage_reporter_request(((struct swarm *)arg)->agent->usage);
+	struct swarm *s = arg;
+	struct tunnel_result *r = &s->tunnel_result;
+	bool changed = r->cut_off != engine_is_cut_off(s->config.engine);
+
+	r->cut_off ^= changed;
+	r->reason = ERR_INIT;
+	if (s->state.tunnels_untested && engine_tunnels_check(s->config.engine, &r->reason) == 0) {
+		s->state.tunnels_untested = false;
+		swarm_save(s, "the result of the tunnel test");
+		changed = true;
+	}
+	if (changed && s->session)
+		session_client_describe(s->session);
+	usage_reporter_request(s->agent->usage);
 }
 
 static void on_usage_requested(void *arg, const struct tunnel_targets *targets)
@@ -621,7 +644,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	s->session = session_client_new(&session, s->state.managers.v, s->state.managers.n);
 	engine_overlay_watch(s->config.engine, on_table_applied, s);
 	engine_registrations_attach(s->config.engine, on_registration_requests, s);
-	engine_encryption_attach(s->config.engine, on_host_changed, s);
+	engine_encryption_attach(s->config.engine, on_host_changed, keys_may_be_saved, s);
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
 	engine_mover_attach(s->config.engine, &mover);

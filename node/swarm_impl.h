@@ -18,6 +18,14 @@
 
 #define DATA_PORT 4789
 
+/* What the tunnel tests mean for this node's tasks and for its join. */
+struct tunnel_result {
+	bool cut_off;      /* see struct node_description */
+	bool joining;      /* as in the latest welcome */
+	bool encrypted;    /* the latest welcome says that the swarm encrypts everything */
+	struct err reason; /* why the first test has not passed; see engine_tunnels_check() */
+};
+
 struct swarm {
 	struct swarm_config config;
 	char *dir; /* DATA_ROOT/swarm */
@@ -73,6 +81,7 @@ struct swarm {
 	struct leave_wait *leave_wait;
 	struct yielding *yielding;
 
+	struct tunnel_result tunnel_result;
 	struct dns_wait dns_wait;
 	void (*withdrawn)(void *arg); /* continues the shutdown or the leave after that wait */
 	void *withdrawn_arg;

@@ -212,11 +212,14 @@ static void init_ciphers_checked(void *arg, const struct err *e)
 	struct init_wait *w = arg;
 	struct err why = *e;
 
-	if (why.code)
-		w->done(w->done_arg, err_wrap(&why, "cannot create a swarm with --encrypt"), NULL,
-			&why);
-	else
+	if (!why.code && !w->request.encrypt)
+		w->request.encrypt = xmemdup(&(bool){true}, sizeof(bool));
+	/* By default a kernel without a cipher gives a plain swarm. Other errors do not. */
+	if (!why.code || (why.code == -EOPNOTSUPP && !w->request.encrypt))
 		init_start(w->swarm, &w->request, w->done, w->done_arg);
+	else
+		w->done(w->done_arg, err_wrap(&why, "cannot create a swarm that encrypts"), NULL,
+			&why);
 	table_done(&swarm_init_table, &w->request);
 	free(w);
 }
@@ -227,7 +230,7 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 
 	if (r->force_new_cluster && s->phase != SWARM_INACTIVE) {
 		swarm_force_new_cluster(s, r, done, done_arg);
-	} else if (r->encrypt && *r->encrypt && s->phase == SWARM_INACTIVE) {
+	} else if ((!r->encrypt || *r->encrypt) && s->phase == SWARM_INACTIVE) {
 		struct init_wait *w = xcalloc(1, sizeof *w);
 
 		*w = (struct init_wait){.swarm = s, .done = done, .done_arg = done_arg};

@@ -125,6 +125,8 @@ static void join_finish(struct joining *j)
 		join_fail(j, &e);
 		return;
 	}
+	s->state.tunnels_untested = true;
+	s->tunnel_result = (struct tunnel_result){.joining = true};
 	if (!s->state.data_addr)
 		rc = swarm_address_towards(j->address, &s->state.data_addr, &e);
 	if (rc == 0)
@@ -218,7 +220,8 @@ static void join_open(struct stream *stream, void *data)
 				 .listen_addr = j->swarm->state.advertise_addr,
 				 .availability = j->request.availability,
 				 .feature_level = FEATURE_LEVEL,
-				 .can_encrypt = j->can_encrypt};
+				 .can_encrypt = j->can_encrypt,
+				 .data_addr = j->swarm->state.data_addr};
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
 	j->opened = true;

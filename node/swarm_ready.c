@@ -6,12 +6,13 @@
  */
 #include <errno.h>
 
+#include "base/limits/network/tunnel.h"
 #include "base/mem.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_impl.h"
 #include "node/swarm_request.h"
 
-#define JOINED_POLL_MS 20
+#define JOINED_POLL_MS 5
 #define JOINED_WAIT_MS 20000 /* the same as Docker's timeout */
 #define STORED_WAIT_MS 1000
 #define LEADER_WAIT_MS 30000 /* a sole manager elects itself at once unless its disk is full */
@@ -32,6 +33,8 @@ static bool is_ready(const struct swarm *s, enum swarm_ready condition)
 		return self && self->status.state == NODE_READY && self->status.addr;
 	if (condition == READY_LEADER)
 		return s->manager && manager_is_leading(s->manager);
+	if (condition == READY_TESTED)
+		return !s->state.tunnels_untested && !s->tunnel_result.joining;
 	if (s->state.role == ROLE_MANAGER)
 		return s->manager && manager_readable(s->manager, NULL) == 0;
 	return swarm_agent_is_connected(s);
@@ -53,12 +56,20 @@ static void ready_end(struct swarm *s, const struct err *e)
 
 static void ready_poll(struct world_timer *t)
 {
-	const struct ready_wait *w = container_of(t, struct ready_wait, timer);
+	struct ready_wait *w = container_of(t, struct ready_wait, timer);
 	struct swarm *s = w->swarm;
 	uint64_t now = world_mono_ms(&s->world);
+	const struct err *reason = &s->tunnel_result.reason;
 	bool ready = is_ready(s, w->condition);
 	struct err e = ERR_INIT;
 
+	if (ready && w->condition == READY_JOINED) {
+		w->condition = READY_TESTED;
+		w->deadline_ms = now + LIMIT_TUNNEL_JOIN_MS;
+		ready = is_ready(s, w->condition);
+	}
+	if (w->condition == READY_TESTED && reason->code && reason->code != -EINPROGRESS)
+		w->deadline_ms = now;
 	if (!ready && now < w->deadline_ms) {
 		uint64_t poll_ms = w->condition == READY_STORED ? 1 : JOINED_POLL_MS;
 
@@ -80,6 +91,13 @@ static void ready_poll(struct world_timer *t)
 			      "this node has joined the swarm, but its managers have not responded "
 			      "for %d s; it keeps trying. See `info` and the daemon's log",
 			      JOINED_WAIT_MS / 1000);
+	if (!ready && w->condition == READY_TESTED)
+		(void)err_set(&e, -EAGAIN,
+			      "this node has joined the swarm, but gets no tasks until its tunnel "
+			      "test passes, which it keeps repeating: %s",
+			      reason->code ? err_text(reason)
+					   : "no manager has recorded a result; see `shoal status` "
+					     "on a manager");
 	if (!ready && w->condition == READY_LEADER)
 		(void)err_set(&e, -ETIMEDOUT,
 			      "the swarm was recovered, but this manager is not the leader yet; "
@@ -115,7 +133,7 @@ void swarm_ready_cancel(struct swarm *s)
 
 	if (!s->ready_wait || s->ready_wait->condition == READY_LEADER)
 		return;
-	if (s->ready_wait->condition == READY_JOINED)
+	if (s->ready_wait->condition != READY_STORED)
 		(void)err_set(&e, -ECANCELED,
 			      "this node joined the swarm, but another operation started before it "
 			      "was ready");

@@ -26,6 +26,7 @@ void swarm_leave_cancel(struct swarm *s, const struct err *e);
 /* The condition that completes the pending request (swarm_ready.c). */
 enum swarm_ready {
 	READY_JOINED, /* a worker has a session, or a manager has the swarm's state */
+	READY_TESTED, /* after that, the managers know that its tunnels work */
 	READY_STORED, /* the first session of an init is stored; a timeout counts as success */
 	READY_LEADER, /* a recovered or restored manager is the leader */
 };

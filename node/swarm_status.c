@@ -88,6 +88,7 @@ void swarm_status_get(void *arg, struct swarm_status *ret)
 	peers_fill(s);
 	ret->node = s->state.node;
 	ret->addr = s->state.data_addr;
+	ret->encrypted = s->tunnel_result.encrypted;
 	ret->managers = s->status_peers;
 	ret->n_managers = s->state.managers.n;
 }

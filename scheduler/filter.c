@@ -249,6 +249,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_DISK;
 	if (encryption_is_failing(node->n->description.encryption))
 		return FILTER_ENCRYPTION;
+	if (node->n->description.tunnels_untested)
+		return FILTER_TUNNELS;
 	if (!resources_fit(needs, node))
 		return FILTER_RESOURCES;
 	if (!plugins_fit(spec, node->n))
@@ -316,6 +318,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_READY] = {"", " not available for new tasks"},
 		[FILTER_DISK] = {"disk read-only or out of inodes on ", ""},
 		[FILTER_ENCRYPTION] = {"encryption not working on ", ""},
+		[FILTER_TUNNELS] = {"tunnel test not passed on ", ""},
 		[FILTER_RESOURCES] = {"insufficient resources on ", ""},
 		[FILTER_PLUGIN] = {"missing plugin on ", ""},
 		[FILTER_PRIVILEGED] = {"privileged tasks not permitted on ", ""},
@@ -346,6 +349,7 @@ static const char *refusal_code(const uint32_t refused[FILTER_MAX])
 		[FILTER_PLATFORM] = REASON_NODE_UNSUPPORTED,
 		[FILTER_VERSION] = REASON_NODE_UNSUPPORTED,
 		[FILTER_ENCRYPTION] = REASON_NODE_UNSUPPORTED,
+		[FILTER_TUNNELS] = REASON_NODE_UNSUPPORTED,
 		[FILTER_USERNS] = REASON_NODE_UNSUPPORTED,
 		[FILTER_PORT] = REASON_PORT_IN_USE,
 		[FILTER_REPLICAS] = REASON_REPLICA_LIMIT,

@@ -187,7 +187,7 @@ void scheduler_absence_set(struct scheduler *s, bool (*is_absent)(void *arg, con
 
 bool sched_is_last_resort(const struct scheduler *s, const struct sched_node *node)
 {
-	return node->n->description.disk_full ||
+	return node->n->description.disk_full || node->n->description.cut_off ||
 	       (s->is_absent && s->is_absent(s->is_absent_arg, node->id));
 }
 

@@ -10,8 +10,12 @@
 struct engine;
 struct session_welcome;
 
-/* `changed` is called when this node's tunnel endpoint must be reported to the managers again. */
-void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg), void *arg);
+/*
+ * `changed` is called when this node's tunnel endpoint must be reported to the managers again.
+ * While `may_save` returns false, no key stays on the disk. It may be NULL.
+ */
+void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg),
+			      bool (*may_save)(void *arg), void *arg);
 /* Drops the daemon's copy of the keys. The kernel keeps them while an encrypted overlay exists. */
 void engine_encryption_detach(struct engine *engine);
 

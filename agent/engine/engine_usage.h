@@ -112,5 +112,12 @@ void engine_tunnels_test(struct engine *engine, const struct tunnel_targets *tar
 			 void (*done)(void *arg), void *arg);
 /* Returns the result of the last round. It is valid during this loop iteration. */
 struct tunnel_report *engine_tunnels_report(struct engine *engine);
+/*
+ * Returns 0 if the last round has shown that this node's tunnels work. Otherwise `e` names the
+ * obstacle, and the result is -EINPROGRESS while that may be temporary.
+ */
+int engine_tunnels_check(struct engine *engine, struct err *e);
+/* Returns whether the tunnels to most nodes fail, and to at least two whose daemons run. */
+bool engine_is_cut_off(struct engine *engine);
 /* Cancels `done`, forgets all results, and stops responding to other nodes' tests. */
 void engine_tunnels_stop(struct engine *engine);

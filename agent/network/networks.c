@@ -413,7 +413,7 @@ int networks_open(struct engine *engine,
 			   on_relay6to4);
 	network_maintenance_open(nets);
 	network_rules_open(nets);
-	encryption_open(nets);
+	encryption_open(nets, config->data_root);
 	encryption_tester_open(nets);
 	tunnel_tester_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);

@@ -94,6 +94,7 @@ struct swarm_status {
 	const char *local_state; /* inactive, pending, active, error, locked */
 	const char *error;       /* NULL if there is none */
 	bool manager;            /* its role, whether or not its manager is running */
+	bool encrypted;          /* its manager has said that all traffic is encrypted */
 	const struct swarm_peer *managers;
 	size_t n_managers;
 };

@@ -39,7 +39,7 @@ struct info_swarm {
 	char *node;
 	char *addr;
 	char *state;
-	bool control;
+	bool control, encrypted;
 	char *error;
 	LIST_OF(struct swarm_peer) managers_known;
 	int64_t nodes;
@@ -52,6 +52,7 @@ static const struct field info_swarm_fields[] = {
 	FIELD_STR(T, 0, addr, "NodeAddr", 0),
 	FIELD_STR(T, 0, state, "LocalNodeState", 0),
 	FIELD_BOOL(T, 0, control, "ControlAvailable", 0),
+	FIELD_BOOL(T, 0, encrypted, "Encrypted", FIELD_OMIT),
 	FIELD_STR(T, 0, error, "Error", 0),
 	FIELD_LIST(T, 0, managers_known, "RemoteManagers", FIELD_NULL, swarm_peer),
 	FIELD_I64(T, 0, nodes, "Nodes", FIELD_OMIT),
@@ -89,6 +90,7 @@ static void swarm_fill(struct api_req *r, struct info_swarm *ret, struct cluster
 	swarm->status(swarm->arg, &status);
 	ret->node = (char *)status.node;
 	ret->addr = (char *)status.addr;
+	ret->encrypted = status.encrypted;
 	ret->state = (char *)status.local_state;
 	ret->error = (char *)status.error;
 	ret->managers_known.v = (struct swarm_peer *)status.managers;

@@ -274,6 +274,8 @@ static int addition_run(struct addition *a, struct err *e)
 	provision_print(&a->p, "Node %s (%s) is ready as a %s, with Shoal %s.",
 			provision_node_name(n), n->o.id, role_word(n->spec.role),
 			str_or_empty(n->description.engine.version));
+	if (!json_is_true(json_object_get(a->swarm, "Encrypted")))
+		provision_print(&a->p, SWARM_PLAIN_NOTE);
 	return 0;
 }
 

@@ -246,6 +246,28 @@ static int encryption_set(struct cli *c, bool on, struct err *e)
 	return 0;
 }
 
+/* Reports whether the new swarm encrypts, and waits until this node does. */
+static int init_encryption(struct cli *c, const struct flags *f, struct err *e)
+{
+	json_auto_t *swarm = NULL;
+
+	if (flag_is_set(f, "encrypt"))
+		return flag_true(f, "encrypt") ? encryption_set(c, true, e) : 0;
+	if (flag_true(f, "force-new-cluster"))
+		return 0;
+	if (swarm_read(c, &swarm, e) < 0)
+		return e->code;
+	if (json_is_true(view_at(swarm, "Encrypted")))
+		return encryption_set(c, true, e);
+	(void)fprintf(
+		c->out,
+		"Traffic between nodes is not encrypted, because this kernel has neither "
+		"WireGuard\n"
+		"nor ESP. Only nodes with private addresses can join. To encrypt, install the\n"
+		"wireguard module, and run `shoal swarm update --encrypt`.\n");
+	return 0;
+}
+
 int cli_swarm_init(struct cli *c, const struct flags *f)
 {
 	json_auto_t *spec = json_object();
@@ -275,8 +297,7 @@ int cli_swarm_init(struct cli *c, const struct flags *f)
 		      "and follow the instructions.\n\n");
 	if (init_unlock_key(c, f, &e) < 0 || publish_default_confirm(c, f, &e) < 0)
 		return cli_fail(c, &e);
-	/* This waits for the node, and fails if an older daemon has ignored "Encrypt". */
-	return flag_true(f, "encrypt") && encryption_set(c, true, &e) < 0 ? cli_fail(c, &e) : 0;
+	return init_encryption(c, f, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 int cli_swarm_join(struct cli *c, const struct flags *f)
@@ -312,6 +333,8 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 		rc = swarm_get(c, "/nodes/%", self.swarm.node, &node_table, &node, NULL);
 	(void)fprintf(c->out, "This node joined a swarm as a %s.\n",
 		      rc == 0 && node.manager ? "manager" : "worker");
+	if (self.swarm.node && !self.swarm.encrypted)
+		(void)fprintf(c->out, "%s\n", SWARM_PLAIN_NOTE);
 	table_done(&info_view_table, &self);
 	table_done(&node_table, &node);
 	return 0;

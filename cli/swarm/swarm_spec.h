@@ -32,3 +32,6 @@ void swarm_spec_set(json_t *spec, const char *section, const char *key, json_t *
 int swarm_pem_read(const char *path, json_t **ret, struct err *e);
 /* Applies the flags of `swarm update` about standby copies to `spec`. */
 int swarm_standby_apply(const struct flags *f, json_t *spec, struct err *e);
+
+/* What a node is told when it joins a swarm without encryption. */
+#define SWARM_PLAIN_NOTE "Traffic between the nodes of this swarm is not encrypted."

@@ -45,7 +45,6 @@ int control_encryption_abort(struct control *c, const struct control_request *r,
 int control_encryption_on(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
-	struct cluster *cluster;
 
 	if (!old)
 		return err_set(e, -ENOENT, NO_SWARM);
@@ -54,11 +53,7 @@ int control_encryption_on(struct control *c, const struct control_request *r, st
 	/* The sender's view may be older, and lack a node that has just joined. */
 	if (!old->encryption_test || encryption_test_check(c->view, false, NULL) < 0)
 		return err_set(e, -EAGAIN, "not every pair of nodes has passed the test");
-	cluster = cluster_edit(c);
-	cluster->encrypted = true;
-	cluster->plain_accepted = false;
-	cluster->encryption_test = 0;
-	cluster->feature_level = MAX_OF(cluster->feature_level, FEATURE_ENCRYPT_ALL);
+	encryption_turn_on(cluster_edit(c));
 	return 0;
 }
 
@@ -74,5 +69,7 @@ int control_encryption_off(struct control *c, const struct control_request *r, s
 	cluster = cluster_edit(c);
 	cluster->encrypted = false;
 	cluster->plain_accepted = true;
+	cluster->plain_restored = false;
+	cluster->encryption_test = 0;
 	return 0;
 }

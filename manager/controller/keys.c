@@ -4,6 +4,9 @@
  * While anything is encrypted or being tested, this controller generates a new key when the newest
  * has reached its rotation period, or when a node has been removed since it was generated. It also
  * ends a test of the tunnels that its manager has abandoned (manager/member/encryption_switch.h).
+ *
+ * A swarm that is plain by default must not stay so once a node has a public address. This
+ * controller then keeps a test running, and turns encryption on as soon as every pair has passed.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -11,13 +14,18 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/network/encryption.h"
+#include "base/limits/network/encryption_tester.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/rules/encryption_state.h"
 #include "manager/store/store_index.h"
 
 struct controller_keys {
 	struct controller controller;
 	size_t networks; /* number of encrypted networks */
 	int64_t due_ns;  /* time of the next check */
+	size_t public_nodes;
+	bool switch_dirty; /* the cluster or a node has changed since the switch was checked */
+	int64_t switch_checked_ns;
 };
 
 /* Returns the shortest rotation period of any encrypted network, or of the whole swarm. */
@@ -139,12 +147,43 @@ static void test_end(struct controller_step *step, const struct cluster *old)
 	changes_update(step->out, &old->o, &cluster->o, step->now_ns);
 }
 
-static int64_t keys_step(struct controller *controller, struct controller_step *step)
+/*
+ * Starts a test, or turns encryption on after it. Returns when to check again. A check visits all
+ * pairs of nodes, so the checks are spaced out.
+ */
+static int64_t switch_step(struct controller_keys *c, struct controller_step *step,
+			   const struct cluster *old)
 {
-	struct controller_keys *c = container_of(controller, struct controller_keys, controller);
-	const struct cluster *cluster = store_cluster(step->store);
+	const int64_t next = c->switch_checked_ns + LIMIT_ENCRYPTION_REPORT_MS * NS_PER_MS;
+	struct cluster *cluster;
 
-	if (!cluster || !(c->networks || cluster->encrypted || cluster->encryption_test))
+	if (!c->switch_dirty || !c->public_nodes || !cluster_is_plain_by_default(old))
+		return CONTROLLER_IDLE;
+	if (c->switch_checked_ns <= step->now_ns && step->now_ns < next)
+		return next;
+	if (!changes_fit(step->out))
+		return step->now_ns;
+	c->switch_checked_ns = step->now_ns;
+	c->switch_dirty =
+		encryption_automatic_check(step->store, NULL) == 0 &&
+		(!old->encryption_test || encryption_test_check(step->store, false, NULL) == 0);
+	if (!c->switch_dirty)
+		return CONTROLLER_IDLE;
+	cluster = object_clone(&old->o);
+	if (old->encryption_test)
+		encryption_turn_on(cluster);
+	else
+		cluster->encryption_test = (uint64_t)MAX_OF(step->now_ns, (int64_t)1);
+	decision_log(step, &old->o, "%s, because a node has a public address",
+		     cluster->encrypted ? "turns on encryption" : "tests the encrypted tunnels");
+	changes_update(step->out, &old->o, &cluster->o, step->now_ns);
+	return step->now_ns;
+}
+
+static int64_t rotation_step(struct controller_keys *c, struct controller_step *step,
+			     const struct cluster *cluster)
+{
+	if (!(c->networks || cluster->encrypted || cluster->encryption_test))
 		return CONTROLLER_IDLE;
 	if (c->due_ns <= step->now_ns)
 		c->due_ns = MIN_OF(keys_due(step, &cluster->overlay_keys), test_due(step, cluster));
@@ -159,17 +198,40 @@ static int64_t keys_step(struct controller *controller, struct controller_step *
 	return step->now_ns;
 }
 
+/* A step changes the cluster object at most once. */
+static int64_t keys_step(struct controller *controller, struct controller_step *step)
+{
+	struct controller_keys *c = container_of(controller, struct controller_keys, controller);
+	const struct cluster *cluster = store_cluster(step->store);
+	int64_t rotation, next;
+
+	if (!cluster)
+		return CONTROLLER_IDLE;
+	rotation = rotation_step(c, step, cluster);
+	if (rotation <= step->now_ns)
+		return rotation;
+	next = switch_step(c, step, cluster);
+	return MIN_OF(rotation, next);
+}
+
 static void keys_cluster_event(struct controller *controller, const struct store *s,
 			       const struct cluster *old, const struct cluster *cur)
 {
-	container_of(controller, struct controller_keys, controller)->due_ns = 0;
+	struct controller_keys *c = container_of(controller, struct controller_keys, controller);
+
+	c->due_ns = 0;
+	c->switch_dirty = true;
 }
 
 static void keys_node_event(struct controller *controller, const struct store *s,
 			    const struct node *old, const struct node *cur)
 {
+	struct controller_keys *c = container_of(controller, struct controller_keys, controller);
+
+	c->public_nodes = c->public_nodes + node_is_public(cur) - node_is_public(old);
+	c->switch_dirty = true;
 	if (!cur)
-		container_of(controller, struct controller_keys, controller)->due_ns = 0;
+		c->due_ns = 0;
 }
 
 static void keys_network_event(struct controller *controller, const struct store *s,
@@ -193,7 +255,7 @@ static const struct controller_class keys_class = {
 	.name = "keys",
 	.size = sizeof(struct controller_keys),
 	.done = keys_done,
-	.derives = {KIND_NETWORK},
+	.derives = {KIND_NETWORK, KIND_NODE},
 	.cluster = keys_cluster_event,
 	.node = keys_node_event,
 	.network = keys_network_event,

@@ -15,6 +15,7 @@
 #include "manager/rules/cluster/managers.h"
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/rules/cluster/autolock.h"
+#include "manager/rules/encryption_state.h"
 #include "model/swarm/trust.h"
 
 #define JOINS_MAX 256     /* concurrent join requests */
@@ -158,7 +159,7 @@ static int join_issue(struct join *j, struct err *e)
 	struct manager *m = j->service->manager;
 	const struct cluster *cluster = store_cluster(manager_store(m));
 	const struct join_request *r = &j->request;
-	char id[ID_CLUSTER_LEN + 1];
+	char id[ID_CLUSTER_LEN + 1], source[STREAM_ADDRESS_MAX];
 	enum cert_role role;
 	uint8_t bytes[16];
 	int rc;
@@ -177,6 +178,9 @@ static int join_issue(struct join *j, struct err *e)
 		return err_set(e, JOIN_MUST_ENCRYPT,
 			       "the swarm encrypts all traffic between nodes, which this node's "
 			       "version of Shoal cannot do: upgrade the node");
+	stream_address_ip(stream_peer(j->stream)->address, source);
+	if (encryption_join_check(manager_store(m), r->data_addr ? r->data_addr : source, e) < 0)
+		return e->code;
 	world_random(manager_world(m), bytes, sizeof bytes);
 	id_base36(bytes, sizeof bytes, id, ID_CLUSTER_LEN);
 	table_done(&join_answer_table, &j->answer); /* of an earlier attempt */

@@ -3,19 +3,10 @@
  */
 #include "manager/problems/encryption_problems.h"
 
-#include "base/addr.h"
+#include "base/clock.h"
+#include "base/limits/network/encryption.h"
 #include "base/mem.h"
-#include "manager/rules/proxy_routes.h"
-#include "manager/store/store_index.h"
-#include "model/swarm/status_codes.h"
-
-bool node_is_public(const struct node *n)
-{
-	struct net_ip ip;
-
-	return n->data_addr && net_ip_parse(n->data_addr, &ip) == 0 && net_ip_is_public(&ip) &&
-	       !node_has_left(&n->status);
-}
+#include "manager/rules/encryption_state.h"
 
 void node_encryption_problems(const struct store *s, const struct node *n,
 			      const struct problem_sink *sink)
@@ -45,50 +36,23 @@ void node_encryption_problems(const struct store *s, const struct node *n,
 	}
 }
 
-/* Returns a plain overlay other than the ingress network, or NULL. */
-static const struct network *plain_overlay_find(const struct store *s)
+void plain_traffic_problems(const struct store *s, int64_t now_ns, const struct problem_sink *sink)
 {
-	const struct network *n;
-	struct store_walk w;
-
-	for (store_walk_kind(&w, s, KIND_NETWORK); (n = store_walk_next(&w));)
-		if (n != store_ingress(s) && !network_driver_is_local(n->spec.driver) &&
-		    !network_is_encrypted(&n->spec))
-			return n;
-	return NULL;
-}
-
-/* Returns what the routing mesh carries in plain text, or NULL. */
-static const char *plain_mesh_use(const struct store *s)
-{
-	const struct store_range published = store_range_port_mode(PUBLISH_INGRESS);
-	const struct network *ingress = store_ingress(s);
-
-	if (ingress && network_is_encrypted(&ingress->spec))
-		return NULL;
-	if (proxy_enabled(s))
-		return "The HTTP proxy's requests to tasks";
-	return store_range_count(s, &published) ? "Connections to published ports" : NULL;
-}
-
-void plain_traffic_problems(const struct store *s, size_t public_nodes,
-			    const struct problem_sink *sink)
-{
-	const struct cluster *c = public_nodes > 1 ? store_cluster(s) : NULL;
-	const struct network *overlay;
+	const struct cluster *c = store_cluster(s);
+	struct err why = ERR_INIT;
 	auto_free char *message = NULL;
-	const char *use;
 
-	if (!c || c->encrypted || c->plain_accepted)
+	if (!c || !cluster_is_plain_by_default(c) || store_count(s, KIND_NODE) < 2)
 		return;
-	use = plain_mesh_use(s);
-	overlay = use ? NULL : plain_overlay_find(s);
-	if (!use && !overlay)
-		return;
-	message = xasprintf("%s%s pass in plain text between %zu nodes with public addresses, "
-			    "where others can read and forge them.",
-			    use ? use : "The packets of network ",
-			    overlay ? overlay->spec.name : "", public_nodes);
+	if (encryption_automatic_check(s, &why) == 0 && c->encryption_test)
+		(void)encryption_test_check(s,
+					    now_ns - (int64_t)c->encryption_test >
+						    LIMIT_ENCRYPTION_PHASE_MS * NS_PER_MS,
+					    &why);
+	message = xasprintf("It passes in plain text over public addresses, where others can read "
+			    "and forge it. The swarm starts to encrypt once all pairs of nodes "
+			    "pass a test%s%s.",
+			    why.code ? ", but " : "", why.code ? err_text(&why) : "");
 	problem_report(
 		sink,
 		&(struct problem_draft){.code = PROBLEM_TRAFFIC_UNENCRYPTED, .message = message},

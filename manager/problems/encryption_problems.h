@@ -5,13 +5,9 @@
 
 #include "manager/problems/report.h"
 
-/* Returns whether the node's tunnels use a public address. One that has left has none. */
-bool node_is_public(const struct node *n);
-
 /* Reports a node that cannot follow the swarm's setting. */
 void node_encryption_problems(const struct store *s, const struct node *n,
 			      const struct problem_sink *sink);
 
-/* Reports plain traffic between the nodes for which node_is_public() is true. */
-void plain_traffic_problems(const struct store *s, size_t public_nodes,
-			    const struct problem_sink *sink);
+/* Reports why a swarm that has a node with a public address does not encrypt yet. */
+void plain_traffic_problems(const struct store *s, int64_t now_ns, const struct problem_sink *sink);

@@ -88,7 +88,7 @@ static const struct {
 	[PROBLEM_TUNNEL_SOURCE] = {"tunnel-source", NULL, true},
 	[PROBLEM_TRAFFIC_UNENCRYPTED] =
 		{"traffic-unencrypted",
-		 "Run `shoal swarm update --encrypt`. If you trust the network between the nodes, "
+		 "Correct that. If you trust the network between the nodes, "
 		 "`shoal swarm update --encrypt=false` ends this warning.",
 		 false},
 	[PROBLEM_ENCRYPTION_FAILING] = {"encryption-failing", NULL, false},

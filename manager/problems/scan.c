@@ -24,6 +24,7 @@
 #include "manager/problems/slot_problems.h"
 #include "manager/problems/tunnel_problems.h"
 #include "manager/problems/volume_problems.h"
+#include "manager/rules/encryption_state.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/stack_expiry.h"
 #include "manager/store/idset.h"
@@ -49,7 +50,7 @@ struct problem_scan {
 	struct idset ignored;         /* and a setting that a node ignores */
 	struct tunnel_survey tunnels;
 	size_t managers;
-	size_t public_nodes; /* whose data path address is public */
+	bool has_public_node;
 	bool nodes_lost;
 	bool has_proxy_node;
 	unsigned visits;
@@ -213,7 +214,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	if (!s->query.service && !access_is_scoped(s->query.token)) {
 		hostname_problems(s->view, n, &s->sink);
 		proxy_peer_problems(s->view, n, &s->sink);
-		s->public_nodes += node_is_public(n);
+		s->has_public_node |= node_is_public(n);
 	}
 	if (!s->query.service)
 		node_encryption_problems(s->view, n, &s->sink);
@@ -294,7 +295,8 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 			proxy_no_node_report(s->view, &s->sink);
 		if (!access_is_scoped(s->query.token)) {
 			managers_problems(s->managers, &s->sink);
-			plain_traffic_problems(s->view, s->public_nodes, &s->sink);
+			if (s->has_public_node)
+				plain_traffic_problems(s->view, s->now_ns, &s->sink);
 			route_problems(s->view, NULL, s->now_ns, &s->sink);
 			trusted_service_problems(s->view, &s->sink);
 			dns_problems(s->view, &s->sink);

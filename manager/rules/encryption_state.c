@@ -7,10 +7,12 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/addr.h"
 #include "base/limits/network/encryption_tester.h"
 #include "base/mem.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/node.h"
+#include "model/swarm/status_codes.h"
 
 #define DATA_PORT 4789u
 #define NAMED_MAX 3 /* nodes in one list of a message */
@@ -117,6 +119,38 @@ static int nodes_unable_check(const struct store *s, struct err *e)
 	return unable.n ? err_set(e, -EBUSY, "%s cannot encrypt: %s", names,
 				  unable.v[0]->description.encryption->error)
 			: 0;
+}
+
+static bool addr_is_public(const char *addr)
+{
+	struct net_ip ip;
+
+	return addr && net_ip_parse(addr, &ip) == 0 && net_ip_is_public(&ip);
+}
+
+bool node_is_public(const struct node *n)
+{
+	return n && addr_is_public(n->data_addr) && !node_has_left(&n->status);
+}
+
+int encryption_join_check(const struct store *s, const char *addr, struct err *e)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	if (!cluster_is_plain_by_default(store_cluster(s)))
+		return 0;
+	for (store_walk_kind(&w, s, KIND_NODE); !addr_is_public(addr) && (n = store_walk_next(&w));)
+		if (node_is_public(n))
+			addr = n->data_addr;
+	if (!addr_is_public(addr))
+		return 0;
+	return err_set(
+		e, -EPERM,
+		"its traffic would pass in plain text to the public address %.45s. Run `shoal "
+		"swarm update --encrypt` on a manager, which needs the kernel module wireguard "
+		"on all nodes, or `--encrypt=false` if you trust the network",
+		addr);
 }
 
 int encryption_members_check(const struct store *s, struct err *e)
@@ -298,6 +332,28 @@ int encryption_test_check(const struct store *s, bool timed_out, struct err *e)
 			       "info` there, and try again",
 			       names);
 	return pairs_check(s, timed_out, e);
+}
+
+static bool node_is_not_upgraded(const struct cluster *c, const struct node *n)
+{
+	return n->description.feature_level < FEATURE_SAFE_ACCESS;
+}
+
+int encryption_automatic_check(const struct store *s, struct err *e)
+{
+	auto_node_list old = nodes_select(s, node_is_not_upgraded);
+
+	if (old.n)
+		return err_set(e, -EBUSY, "not all nodes have been upgraded yet");
+	return encryption_members_check(s, e);
+}
+
+void encryption_turn_on(struct cluster *c)
+{
+	c->encrypted = true;
+	c->plain_accepted = c->plain_restored = false;
+	c->encryption_test = 0;
+	c->feature_level = MAX_OF(c->feature_level, FEATURE_ENCRYPT_ALL);
 }
 
 int encryption_confirmed_check(const struct store *s, bool timed_out, struct err *e)

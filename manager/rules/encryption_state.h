@@ -9,6 +9,21 @@
 
 #include "manager/store/store.h"
 
+/* Returns whether the node's tunnels use a public address. `n` may be NULL. */
+bool node_is_public(const struct node *n);
+
+/*
+ * Returns -EPERM if a new node with this data path address would send or receive plain traffic at a
+ * public address, and no operator has accepted that.
+ */
+int encryption_join_check(const struct store *s, const char *addr, struct err *e);
+
+/* Returns -EBUSY if the leader must not start a test by itself. */
+int encryption_automatic_check(const struct store *s, struct err *e);
+
+/* Edits a copy of the cluster object after a test has passed. */
+void encryption_turn_on(struct cluster *c);
+
 /* Returns -EBUSY if the swarm is too large for a test, or a node is down or too old. */
 int encryption_members_check(const struct store *s, struct err *e);
 

@@ -513,6 +513,7 @@ void session_flush(struct session *s)
 	session_registrations_send(s);
 	session_proxy_send(s);
 	digests_send(s);
+	session_first_test_start(s);
 }
 
 void session_nets_clear(struct session *s)

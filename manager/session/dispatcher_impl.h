@@ -62,6 +62,8 @@ struct session_traces {
 
 /* Private to dispatcher_tunnels.c. */
 struct session_tunnels {
+	bool untested;                   /* as in its latest description */
+	uint64_t hurry_until_ms;         /* until then, such a node tests without a pause */
 	char cursor[ID_CLUSTER_LEN + 1]; /* the targets follow this node; empty for its own */
 	uint8_t digest[SHA256_LEN];      /* of the targets that the agent has */
 	unsigned requests;
@@ -384,5 +386,9 @@ void session_nets_clear(struct session *s);
 
 /* Usage reports (dispatcher_usage.c). */
 void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms);
+/* Starts the first tunnel test of a node that joins. Call it after sending its tables. */
+void session_first_test_start(struct session *s);
+/* Requests the next report at the next check. `s` may be NULL. */
+void session_usage_hurry(struct session *s);
 void session_usage_read(struct session *s, const struct frame_view *f);
 void dispatcher_usage_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);

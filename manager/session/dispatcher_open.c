@@ -48,8 +48,10 @@ void session_welcome(struct session *s, enum session_frame type)
 						   : ENCRYPTION_UNSET;
 		w.encryption_test = c->encryption_test;
 	}
-	if (n)
+	if (n) {
 		table_copy(&node_spec_table, &w.spec, &n->spec);
+		w.joining = node_is_joining(n);
+	}
 	if (n && n->spec.role == ROLE_MANAGER)
 		w.raft_id = member_now(s->dispatcher->manager, n);
 	session_send(s, type, &session_welcome_table, &w);
@@ -118,6 +120,7 @@ void session_described(struct session *s, const struct session_open *open)
 	s->feature_level = open->description.feature_level;
 	if (session_policy_refuse(s, s->feature_level))
 		return;
+	s->tunnels.untested = open->description.tunnels_untested;
 	session_keys_described(s, open->description.tunnel);
 	session_trust_described(s, &open->description.trust);
 	session_seen(s, open);

@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "base/limits/network/tunnel.h"
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/data/log_archives.h"
@@ -19,6 +20,8 @@ void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 
 	if (!session_is_open(s) || !(stream_peer(s->stream)->features & STREAM_FEATURE_USAGE))
 		return;
+	if (s->tunnels.untested && !s->usage_requested && now_ms < s->tunnels.hurry_until_ms)
+		s->usage_due_ms = now_ms;
 	if (!s->usage_due_ms)
 		s->usage_due_ms = now_ms + s->serial * SPREAD_MS % period_ms;
 	if (now_ms < s->usage_due_ms || !stream_writable(s->stream))
@@ -29,8 +32,50 @@ void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 	(void)stream_send_copy(s->stream, SESSION_USAGE, targets.p, targets.len);
 }
 
+void session_first_test_start(struct session *s)
+{
+	const struct store *store = manager_store(s->dispatcher->manager);
+	const struct node *n;
+	uint64_t now_ms;
+
+	if (!s->tunnels.untested || s->tunnels.hurry_until_ms)
+		return;
+	/* The swarm's MTU, and so the size of the probes, depends on the stored description. */
+	n = store_node(store, s->node);
+	if (!n || !n->status.addr)
+		return;
+	if (store_cluster(store)->encrypted && !s->keys_confirmed &&
+	    !(n->description.encryption && n->description.encryption->error))
+		return;
+	now_ms = dispatcher_now_ms(s->dispatcher);
+	s->tunnels.hurry_until_ms = now_ms + LIMIT_TUNNEL_JOIN_MS;
+	session_usage_check(s, now_ms, usage_period_ms(store));
+}
+
+void session_usage_hurry(struct session *s)
+{
+	if (s && !s->usage_requested)
+		s->usage_due_ms = dispatcher_now_ms(s->dispatcher);
+}
+
+/* A joining node's failure counts only once the other node has reported, so ask for that now. */
+static void failed_peers_hurry(struct manager *m, const struct usage_report *report)
+{
+	const struct tunnel_report *r = report->tunnels;
+	const struct node *n = r && r->failed.n
+				       ? store_node(manager_store(m), str_or_empty(report->node.id))
+				       : NULL;
+
+	if (!n || !n->description.tunnels_untested)
+		return;
+	for (size_t i = 0; i < r->failed.n && i < LIMIT_TUNNEL_FAILURES; i++)
+		session_usage_hurry(session_find_open(manager_services(m)->dispatcher,
+						      str_or_empty(r->failed.v[i].node)));
+}
+
 static void usage_report_keep(struct manager *m, const struct usage_report *report)
 {
+	failed_peers_hurry(m, report);
 	usage_add(manager_services(m)->usage, report, world_wall_ns(manager_world(m)));
 	log_archives_report(manager_services(m)->archives, report->node.id, report->archive,
 			    world_mono_ms(manager_world(m)));

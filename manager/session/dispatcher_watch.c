@@ -47,6 +47,7 @@ static void dispatcher_node_event(struct dispatcher *d, const struct node *old,
 			session_schedule(s, DUE_WELCOME);
 	} else if (own && old &&
 		   (dispatcher_member_of(old) != dispatcher_member_of(cur) ||
+		    node_is_joining(old) != node_is_joining(cur) || !old->status.addr ||
 		    !table_equal(&node_spec_table, &old->spec, &cur->spec))) {
 		session_schedule(own, DUE_WELCOME);
 	}

@@ -151,6 +151,7 @@ static const struct field cluster_fields[] = {
 	FIELD_BOOL(T, 51, encrypted, "Encrypted", FIELD_OMIT),
 	FIELD_BOOL(T, 52, plain_accepted, NULL, 0),
 	FIELD_U64(T, 53, encryption_test, NULL, 0),
+	FIELD_BOOL(T, 54, plain_restored, NULL, 0),
 	FIELD_STRS(T, 70, removed_people, NULL, 0),
 	FIELD_BOOL(T, 71, tokens_unconfirmed, NULL, 0),
 };

@@ -173,10 +173,17 @@ struct cluster {
 	/* These are not in the spec, which clients write back without what they do not know. */
 	bool encrypted;           /* all traffic between nodes is encrypted */
 	bool plain_accepted;      /* an operator has chosen not to encrypt it */
+	bool plain_restored;      /* so says a recovered state, which a node may have outlived */
 	uint64_t encryption_test; /* identifies the running test of all encrypted tunnels, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table cluster_table;
+
+/* Returns whether traffic between nodes is plain although no operator has chosen that. */
+static inline bool cluster_is_plain_by_default(const struct cluster *c)
+{
+	return !c->encrypted && !c->plain_accepted && !c->plain_restored;
+}
 
 /* Swarm's defaults for unset fields. */
 #define TASK_HISTORY_DEFAULT 5

@@ -76,6 +76,8 @@ static const struct field node_description_fields[] = {
 	FIELD_PTR(T, 50, proxy, NULL, 0, proxy_status), /* its error may name any stack */
 	FIELD_STRS(T, 51, missing_files, NULL, 0),
 	FIELD_PTR(T, 60, encryption, NULL, 0, encryption_status),
+	FIELD_BOOL(T, 61, tunnels_untested, "TunnelsUntested", FIELD_OMIT),
+	FIELD_BOOL(T, 62, cut_off, "CutOff", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(node_description, node_description_fields, TABLE_REST(node_description));

@@ -77,6 +77,8 @@ struct node_description {
 	struct proxy_status *proxy; /* proxy.h; NULL unless it runs the HTTP proxy */
 	struct strs missing_files;  /* the sources of shipped files that a manager cannot get */
 	struct encryption_status *encryption; /* NULL unless it is on or a test is running */
+	bool tunnels_untested; /* no tunnel test has passed since it joined, so it gets no tasks */
+	bool cut_off;          /* its tunnels to most nodes fail, so new tasks prefer other nodes */
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;
@@ -122,6 +124,12 @@ extern const struct table node_table;
 
 /* Parses "active", "pause" or "drain". NULL and "" mean active. Returns 0 or -EINVAL. */
 int node_availability_parse(const char *text, enum node_availability *ret, struct err *e);
+
+/* Returns whether the node has had no session yet, or has not passed its first tunnel test. */
+static inline bool node_is_joining(const struct node *n)
+{
+	return !n->status.addr || n->description.tunnels_untested;
+}
 
 /* Returns whether tasks may stay on the node. NULL stands for a removed node. */
 static inline bool node_keeps_tasks(const struct node *n)

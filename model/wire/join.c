@@ -8,7 +8,7 @@ static const struct field join_request_fields[] = {
 	FIELD_STR(T, 1, token, NULL, FIELD_SECRET), FIELD_STR(T, 2, csr, NULL, 0),
 	FIELD_STR(T, 3, hostname, NULL, 0),         FIELD_STR(T, 4, listen_addr, NULL, 0),
 	FIELD_STR(T, 5, availability, NULL, 0),     FIELD_U32(T, 6, feature_level, NULL, 0),
-	FIELD_BOOL(T, 7, can_encrypt, NULL, 0),
+	FIELD_BOOL(T, 7, can_encrypt, NULL, 0),     FIELD_STR(T, 8, data_addr, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(join_request, join_request_fields, TABLE_REST(join_request));

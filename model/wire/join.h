@@ -22,6 +22,7 @@ struct join_request {
 	char *availability;     /* active (the default), pause or drain */
 	uint32_t feature_level; /* as in struct node_description */
 	bool can_encrypt; /* checked only after a manager has responded with JOIN_MUST_ENCRYPT */
+	char *data_addr;  /* NULL means the connection's source address */
 	struct table_rest *rest;
 };
 extern const struct table join_request_table;

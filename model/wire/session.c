@@ -53,6 +53,7 @@ static const struct field session_welcome_fields[] = {
 	FIELD_BOOL(T, 50, reports_failures, NULL, 0),
 	FIELD_U32(T, 60, encryption, NULL, 0),
 	FIELD_U64(T, 61, encryption_test, NULL, 0),
+	FIELD_BOOL(T, 62, joining, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_welcome, session_welcome_fields, TABLE_REST(session_welcome));

@@ -153,6 +153,7 @@ struct session_welcome {
 	uint32_t encryption;   /* enum encryption_mode */
 	/* While it is set, the node tests its encrypted tunnels. Each test has another value. */
 	uint64_t encryption_test;
+	bool joining; /* the store does not say yet that the node's first tunnel test has passed */
 	struct table_rest *rest;
 };
 extern const struct table session_welcome_table;

@@ -373,6 +373,33 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
 	return note_write(&w, t, e);
 }
 
+int transit_import(const struct net_host *h, struct net_transit *t, const struct transit_saved *s,
+		   struct err *e)
+{
+	const bool has_keys = t->wireguard && s->private_key.n == NET_KEY_LEN;
+	auto_transit w = TRANSIT_INIT(h);
+	auto_batch b = NL_BATCH_INIT;
+	struct net_ip addr;
+	int rc = transit_open(&w, e);
+
+	if (rc == 0 && has_keys)
+		rc = wireguard_import(w.netns, s, t->public_key, e);
+	for (size_t i = 0; has_keys && i < s->peers.n && rc == 0; i++) {
+		if (net_ip_parse(str_or_empty(s->peers.v[i].addr), &addr) == 0)
+			route_write(&b, &addr, w.index[NET_WIREGUARD]);
+		rc = nl_send_if_full(w.nl, &b, e);
+	}
+	if (rc == 0)
+		rc = nl_send(w.nl, &b, e);
+	if (rc < 0)
+		return rc;
+	t->history = s->history;
+	t->version = s->version;
+	t->epoch = s->epoch;
+	t->oldest = s->oldest;
+	return note_write(&w, t, e);
+}
+
 struct net_host net_transit_port_host(const struct net_host *h)
 {
 	struct net_host ret = *h;

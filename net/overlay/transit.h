@@ -25,7 +25,7 @@ struct net_transit {
 	struct net_ip source; /* of the encrypted packets; differs from `addr` behind NAT */
 	uint64_t life; /* random input to all ESP keys; changes when their counters are lost */
 	bool wireguard, esp;
-	uint8_t public_key[NET_KEY_LEN];  /* WireGuard's; only the kernel keeps the private key */
+	uint8_t public_key[NET_KEY_LEN];  /* WireGuard's */
 	uint64_t history, version, epoch; /* of the keys that were last applied */
 	uint64_t oldest;                  /* the epoch used for sending when `epoch` arrived */
 };
@@ -81,6 +81,15 @@ int net_transit_apply(const struct net_host *h, struct net_transit *t,
  */
 int net_transit_expire(const struct net_host *h, struct net_transit_sessions *sessions,
 		       struct err *e);
+/* Writes WireGuard's keys and the versions in `t` to a file that only the owner can read. */
+int net_transit_save(const struct net_host *h, const struct net_transit *t, const char *path,
+		     struct err *e);
+/*
+ * Loads that file into a transport that has no keys yet, and updates `t`. It does nothing if the
+ * file is missing, or was saved at another address.
+ */
+int net_transit_restore(const struct net_host *h, struct net_transit *t, const char *path,
+			struct err *e);
 /* Removes the transport and all keys. No encrypted overlay may exist or be created meanwhile. */
 int net_transit_remove(const struct net_host *h, struct err *e);
 /* Returns whether the transit namespace exists. Does not block. */

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/table/table.h"
 #include "net/kernel/link.h"
 #include "net/overlay/transit.h"
 
@@ -29,6 +30,27 @@ int wireguard_prepare(int netns_fd, uint16_t port, uint8_t ret_public[NET_KEY_LE
 /* Reconciles the device's peers with the WireGuard peers in `keys`. */
 int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *keys,
 		    struct err *e);
+/* What net_transit_save() writes. Its field numbers are on disk. */
+struct wireguard_saved_peer {
+	char *addr;
+	struct bytes public_key, preshared_key;
+};
+
+struct transit_saved {
+	char *addr;
+	uint64_t history, version, epoch, oldest; /* as in struct net_transit */
+	struct bytes private_key;                 /* empty without WireGuard */
+	LIST_OF(struct wireguard_saved_peer) peers;
+};
+
+/* Fills in the device's private key and peers. */
+int wireguard_export(int netns_fd, struct transit_saved *ret, struct err *e);
+/* Sets them, and gets the public key. */
+int wireguard_import(int netns_fd, const struct transit_saved *s, uint8_t ret_public[NET_KEY_LEN],
+		     struct err *e);
+/* Applies a saved configuration to a transport that has no keys yet, and updates `t`. */
+int transit_import(const struct net_host *h, struct net_transit *t, const struct transit_saved *s,
+		   struct err *e);
 /* See net_transit_expire(). */
 int wireguard_expire(int netns_fd, struct net_transit_sessions *sessions, struct err *e);
 

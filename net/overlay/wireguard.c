@@ -33,6 +33,7 @@ struct wg {
 	uint8_t *scratch; /* locked memory for one key */
 	const uint8_t
 		*saved_peer; /* if set, reading copies this peer's preshared key to `scratch` */
+	struct transit_saved *exported; /* if set, reading copies all keys to it */
 	bool has_key;
 	uint8_t public_key[NET_KEY_LEN];
 	uint16_t port;
@@ -68,6 +69,13 @@ static bool wg_key_take(const struct nlattr *a, uint8_t ret[NET_KEY_LEN])
 	return wg_value_take(a, ret, NET_KEY_LEN);
 }
 
+static void wg_secret_export(const struct nlattr *a, struct bytes *ret)
+{
+	if (a && nl_len(a) == NET_KEY_LEN && !ret->n)
+		*ret = (struct bytes){memcpy(secret_new(NET_KEY_LEN), nl_data(a), NET_KEY_LEN),
+				      NET_KEY_LEN};
+}
+
 /* A peer that does not fit into one message is continued in the next. */
 static void wg_peer_take(struct wg *w, const struct nlattr *item)
 {
@@ -84,6 +92,12 @@ static void wg_peer_take(struct wg *w, const struct nlattr *item)
 	if (!w->peers.n ||
 	    memcmp(w->peers.v[w->peers.n - 1].public_key, p.public_key, NET_KEY_LEN) != 0)
 		*LIST_ADD(&w->peers) = p;
+	if (w->exported && a[WGPEER_A_PRESHARED_KEY]) {
+		struct wireguard_saved_peer *saved = LIST_ADD(&w->exported->peers);
+
+		saved->public_key = (struct bytes){xmemdup(p.public_key, NET_KEY_LEN), NET_KEY_LEN};
+		wg_secret_export(a[WGPEER_A_PRESHARED_KEY], &saved->preshared_key);
+	}
 	first = nl_item(a[WGPEER_A_ALLOWEDIPS], NULL);
 	if (!first)
 		return;
@@ -101,6 +115,8 @@ static int wg_device_take(void *arg, const struct nlmsghdr *m)
 	if (!nl_message(m, 0, sizeof(struct genlmsghdr), a, WGDEVICE_A_MAX))
 		return 0;
 	w->has_key |= wg_key_take(a[WGDEVICE_A_PUBLIC_KEY], w->public_key);
+	if (w->exported)
+		wg_secret_export(a[WGDEVICE_A_PRIVATE_KEY], &w->exported->private_key);
 	if (a[WGDEVICE_A_LISTEN_PORT])
 		w->port = nl_u16(a[WGDEVICE_A_LISTEN_PORT]);
 	while ((item = nl_item(a[WGDEVICE_A_PEERS], item)))
@@ -245,6 +261,51 @@ int wireguard_apply(int netns_fd, uint16_t port, const struct net_transit_keys *
 		rc = wg_peer_end(&w, e);
 	}
 	return rc < 0 ? rc : nl_send(w.nl, &w.b, e);
+}
+
+int wireguard_export(int netns_fd, struct transit_saved *ret, struct err *e)
+{
+	CLEANUP(wg_close) struct wg w = {.nl = -1, .exported = ret};
+	int rc = wg_open(&w, netns_fd, e);
+	char text[NET_IP_TEXT];
+
+	LIST_EACH (saved, &ret->peers) {
+		const struct wg_peer *p = rc < 0 ? NULL : wg_peer_find(&w, saved->public_key.p);
+
+		if (p && p->addr.family)
+			saved->addr = xstrdup(net_ip_format(&p->addr, text));
+	}
+	return rc;
+}
+
+int wireguard_import(int netns_fd, const struct transit_saved *s, uint8_t ret_public[NET_KEY_LEN],
+		     struct err *e)
+{
+	CLEANUP(wg_close) struct wg w = {.nl = -1};
+	int rc = wg_open(&w, netns_fd, e);
+	struct net_ip addr;
+
+	if (rc < 0)
+		return rc;
+	wg_begin(&w, "restore WireGuard's key", WG_CMD_SET_DEVICE);
+	nl_attr(&w.b, WGDEVICE_A_PRIVATE_KEY, s->private_key.p, s->private_key.n);
+	nl_end(&w.b);
+	LIST_EACH (p, &s->peers) {
+		if (rc < 0 || p->public_key.n != NET_KEY_LEN || p->preshared_key.n != NET_KEY_LEN ||
+		    net_ip_parse(str_or_empty(p->addr), &addr) < 0)
+			continue;
+		wg_peer_begin(&w, p->public_key.p, 0);
+		nl_attr(&w.b, WGPEER_A_PRESHARED_KEY, p->preshared_key.p, NET_KEY_LEN);
+		wg_peer_place(&w.b, &addr, w.port);
+		rc = wg_peer_end(&w, e);
+	}
+	if (rc == 0)
+		rc = nl_send(w.nl, &w.b, e);
+	if (rc == 0)
+		rc = wg_read(&w, e);
+	if (rc == 0)
+		memcpy(ret_public, w.public_key, NET_KEY_LEN);
+	return rc;
 }
 
 /*

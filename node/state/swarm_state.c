@@ -62,6 +62,7 @@ static const struct field swarm_state_fields[] = {
 	FIELD_U64(T, 0, host, "Host", FIELD_OMIT),
 	FIELD_BOOL(T, 0, removed, "Removed", FIELD_OMIT),
 	FIELD_BOOL(T, 0, forming, "Forming", FIELD_OMIT),
+	FIELD_BOOL(T, 0, tunnels_untested, "TunnelsUntested", FIELD_OMIT),
 	FIELD_OBJ(T, 0, generation, "Generation", 0, generation),
 	FIELD_STR(T, 0, old_log, "OldLog", FIELD_OMIT),
 	FIELD_U64(T, 0, unlock_version, "UnlockKeyVersion", FIELD_OMIT),

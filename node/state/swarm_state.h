@@ -40,6 +40,7 @@ struct swarm_state {
 	uint64_t host;                /* host ID that the swarm last accepted for this node */
 	bool removed;                 /* the managers have confirmed that this node was removed */
 	bool forming;                 /* init has not completed; undone at the next start */
+	bool tunnels_untested;        /* see struct node_description */
 	struct generation generation; /* the newest generation that this node follows */
 	char *old_log; /* during a log switch: the name under which the old log is archived */
 	uint64_t unlock_version; /* version of the cluster object that `wrap` was taken from */

@@ -5,6 +5,7 @@
 import subprocess
 from contextlib import closing
 
+import outside
 import pytest
 from ciphers import can_encrypt
 from faultlib import preload
@@ -42,6 +43,14 @@ def pretend_ciphers(swarm, *nodes):
         restart(swarm, node)
 
 
+def join_pretending(swarm, node):
+    """Joins m1's swarm. Without a real cipher the node becomes a member, but fails its tunnel test."""
+    token = swarm.get("m1", "/swarm")["JoinTokens"]["Manager" if node[0] == "m" else "Worker"]
+    done = shoal(swarm, node, "swarm", "join", "--token", token, info(swarm, "m1")["NodeAddr"])
+    assert done.returncode == 0 if can_encrypt() else "has joined" in done.stdout and NO_CIPHER in done.stdout
+    wait_for(f"{node} is ready", lambda: swarm.node_state("m1", node) == "ready")
+
+
 def test_the_switch_succeeds_or_changes_nothing(make_cluster):
     swarm = make_cluster(1, 1)
     done = shoal(swarm, "m1", "swarm", "update", "--encrypt", "--task-history-limit=9")
@@ -77,7 +86,7 @@ def test_a_waiting_request_outlives_the_leader_and_another_client(make_cluster):
     pretend_ciphers(swarm, *swarm.nodes)
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "Encrypt": True})
     for node in swarm.nodes[1:]:
-        join(swarm, node, "m1")
+        join_pretending(swarm, node)
     all_vote(swarm)
     leader = swarm.leader()
     via = next(node for node in swarm.managers if node != leader)
@@ -126,7 +135,7 @@ def test_docker_and_every_recovery_keep_the_setting(make_cluster):
     swarm = make_cluster(3, 1, formed=False)
     pretend_ciphers(swarm, "m1", "w1")
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "Encrypt": True})
-    join(swarm, "w1", "m1")
+    join_pretending(swarm, "w1")
     subprocess.run(["docker", "-H", f"unix://{swarm.socket('m1')}", "swarm", "update", "--task-history-limit=9"],
                    stdin=subprocess.DEVNULL, check=True, timeout=60)
     assert is_encrypted(swarm, "m1") and SHOWN in succeed(swarm, "m1", "info")
@@ -152,7 +161,7 @@ def test_a_backup_that_accepts_plain_text_does_not_end_the_encryption_of_a_node(
     swarm = make_cluster(2, 1, formed=False)
     pretend_ciphers(swarm, "m1", "w1")
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "Encrypt": True})
-    join(swarm, "w1", "m1")
+    join_pretending(swarm, "w1")
     wait_for("w1 encrypts", lambda: "now encrypts all" in swarm.log("w1"))
     swarm.tool("kill", "w1")
     backup = ("--key-file", swarm.base / "backup.key", swarm.base / "backup")
@@ -171,15 +180,25 @@ def test_a_backup_that_accepts_plain_text_does_not_end_the_encryption_of_a_node(
 
 
 @pytest.mark.slow
-def test_plain_traffic_between_public_addresses_is_a_warning(make_cluster):
+@pytest.mark.peers
+def test_an_upgraded_swarm_with_public_addresses_encrypts_or_says_why_not(make_cluster):
+    def run_release(program):
+        for node in swarm.nodes:
+            (swarm.preloads / f"{node}.env").write_text(f'exec {program}/shoald "$@"\n' if program else "")
+            restart(swarm, node)
+
     swarm = make_cluster(1, 1, formed=False)
     route_through_hub(swarm, "m1", "198.51.100")
     route_through_hub(swarm, "w1", "203.0.113")
-    succeed(swarm, "m1", "swarm", "init")
+    run_release(outside.release_programs("1d3b3e51"))
+    swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"})
     join(swarm, "w1", "m1")
-    assert not problem(swarm, "traffic-unencrypted")
-    overlay(swarm, "net")
-    wait_for("the warning", lambda: problem(swarm, "traffic-unencrypted"))
-    assert "Traffic between nodes is not encrypted" in shoal(swarm, "m1", "status").stdout
+    run_release(None)
+    if can_encrypt():
+        wait_for("encryption", lambda: is_encrypted(swarm, "m1"), 60)
+        return
+    wait_for("the reason", lambda: NO_CIPHER in shoal(swarm, "m1", "status").stdout, 60)
+    assert problem(swarm, "traffic-unencrypted")["Severity"] == "warning"
+    swarm.wait_running("m1", swarm.service("m1", "pair", {"Global": {}}), 2)
     assert "Only networks with --opt encrypted" in succeed(swarm, "m1", "swarm", "update", "--encrypt=false")
     assert not problem(swarm, "traffic-unencrypted")

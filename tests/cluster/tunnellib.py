@@ -24,7 +24,9 @@ def route_through_hub(swarm, node, subnet, mtu=1500):
 
 
 def found(swarm, address, **more):
-    swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": address, **more})
+    """Creates a swarm with plain tunnels, whatever the kernel has."""
+    swarm.ask("m1", "POST", "/swarm/init",
+              {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": address, "Encrypt": False, **more})
 
 
 def join(swarm, node, manager, **more):

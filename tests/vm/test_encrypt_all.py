@@ -255,10 +255,10 @@ def test_encryption_can_be_turned_off(swarm, pair):
     assert any((MARK + "proxy").encode() in p.payload for p in pair.packets()[before:])
 
 
-def test_a_new_encrypted_swarm_sends_no_plain_packet(swarm, pair):
+def test_a_new_swarm_sends_no_plain_packet(swarm, pair):
     swarm.dissolve()
     swarm.silent_from = len(pair.packets())
-    pair.form(swarm.family, "--encrypt")
+    pair.form(swarm.family, "")
     swarm.deploy()
     swarm.flows_begin()
     swarm.assert_sealed()

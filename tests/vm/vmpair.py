@@ -83,7 +83,7 @@ class Pair:
     def wait(self, what, condition):
         return wait_for(what, condition, SLOW_S, 0.3, lambda: "\n".join(h.last_words()[-1900:] for h in self.both))
 
-    def form(self, family, flags=""):
+    def form(self, family, flags="--encrypt=false"):
         """No node is declared down for being slow, or for the moments without its daemon."""
         at = self.a.address(family)
         self.a.sh(f"shoal swarm init --advertise-addr {at} --dispatcher-heartbeat 2m {flags}")

@@ -3,9 +3,11 @@
  *
  * One operation runs at a time. It repeats every few seconds, which retries failures and restores
  * whatever another program has removed. Until a manager has sent keys, those in the kernel are left
- * alone. See encryption.h.
+ * alone. They are also saved to a file, from which a rebooted node takes them. See encryption.h.
  */
 #include "agent/network/overlay/encryption.h"
+
+#include <unistd.h>
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/overlay/keyring.h"
@@ -14,7 +16,9 @@
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/encryption.h"
+#include "base/limits/network/tunnel.h"
 #include "base/log.h"
+#include "model/wire/session.h"
 
 #define BUSY_RETRY_MS 50 /* retry delay while another exclusive operation is pending */
 
@@ -22,7 +26,10 @@ struct encryption {
 	struct networks *nets;
 	uv_timer_t timer;
 	void (*changed)(void *arg);
+	bool (*may_save)(void *arg);
 	void *changed_arg;
+	char *saved_path;
+	bool saved; /* that file has the keys of `ring` */
 	struct keyring ring;
 	struct net_transit_sessions sessions; /* a running operation has them */
 	bool running, again;
@@ -39,6 +46,11 @@ struct encryption_op {
 	struct net_ip addr, source;
 	bool probe;
 	bool fresh; /* triggered by a change, not by the periodic timer */
+	const char *saved_path;
+	bool restore;       /* the transport is new, so the file may have its keys */
+	bool save, discard; /* what to do with the file once the plan is applied */
+	bool saved;
+	struct err file_error; /* it does not affect the tunnels */
 	struct keyring_plan plan;
 	struct net_transit_sessions sessions;
 	struct net_transit transit; /* `life` is 0 if it is absent or unknown */
@@ -62,15 +74,24 @@ static void encryption_make_run(struct net_op *op)
 
 	if (rc == 0)
 		rc = net_transit_create(&op->host, &o->addr, &o->source, o->probe, &o->transit, e);
+	if (rc == 0 && o->restore && !o->transit.history)
+		(void)net_transit_restore(&op->host, &o->transit, o->saved_path, &o->file_error);
 	if (rc == 0 && o->transit.wireguard)
 		rc = net_transit_expire(&op->host, &o->sessions, e);
-	if (rc == 0 && o->plan.life == o->transit.life)
+	if (rc == 0 && o->plan.life == o->transit.life) {
 		rc = net_transit_apply(&op->host, &o->transit, &o->plan.keys, e);
+		o->saved = rc == 0 && o->save &&
+			   net_transit_save(&op->host, &o->transit, o->saved_path,
+					    &o->file_error) == 0;
+	}
+	if (o->discard)
+		(void)unlink(o->saved_path);
 	op->job.status = rc;
 }
 
 static void encryption_remove_run(struct net_op *op)
 {
+	(void)unlink(container_of(op, struct encryption_op, op)->saved_path);
 	op->job.status = net_transit_remove(&op->host, &op->job.err);
 }
 
@@ -107,6 +128,10 @@ static void encryption_op_end(struct net_op *op)
 	if (status < 0 && status != c->failure.code)
 		log_warn("encrypted overlay networks: %s", err_text(&op->job.err));
 	c->failure = status < 0 ? op->job.err : ERR_INIT;
+	if (o->file_error.code && o->fresh)
+		log_warn("after a reboot, encrypted traffic needs a manager: %s",
+			 err_text(&o->file_error));
+	c->saved = (c->saved || o->saved) && !o->discard && !removal;
 	c->running = false;
 	c->present = !removal || status < 0;
 	c->sessions = o->sessions;
@@ -155,6 +180,11 @@ static void encryption_fire(uv_timer_t *timer)
 	o = xcalloc(1, sizeof *o);
 	o->fresh = c->again;
 	o->op.end = encryption_op_end;
+	o->saved_path = c->saved_path;
+	o->restore = !c->end || !c->end->life;
+	o->discard = c->may_save && !c->may_save(c->changed_arg);
+	c->saved &= !c->again;
+	o->save = !c->saved && !o->discard;
 	o->sessions = c->sessions;
 	c->sessions = (struct net_transit_sessions){0};
 	c->running = true;
@@ -188,11 +218,12 @@ void encryption_report(const struct networks *nets)
 		c->changed(c->changed_arg);
 }
 
-void encryption_open(struct networks *nets)
+void encryption_open(struct networks *nets, const char *data_root)
 {
 	struct encryption *c = nets->encryption = xcalloc(1, sizeof *c);
 
 	c->nets = nets;
+	c->saved_path = xasprintf("%s/tunnel-keys", data_root);
 	c->present = net_transit_exists(&nets->host);
 	if (!c->present)
 		c->end = xcalloc(1, sizeof *c->end);
@@ -212,6 +243,7 @@ void encryption_free(struct encryption *c)
 	keyring_clear(&c->ring);
 	table_free(&tunnel_end_table, c->end);
 	free(c->sessions.v);
+	free(c->saved_path);
 	free(c);
 }
 
@@ -239,6 +271,19 @@ unsigned encryption_mtu_max(const struct networks *nets)
 	return nets->encryption->mtu_max;
 }
 
+unsigned encryption_probe_size(const struct networks *nets)
+{
+	const struct session_peer *uplinks =
+		overlay_table_find(mesh_network(nets)->table, SESSION_UPLINKS);
+	const struct net_overlay plain = {.data_ip = nets->data_ip};
+	const struct net_overlay encrypted = {.data_ip = nets->data_ip, .encrypted = true};
+	unsigned mtu = encryption_mtu_max(nets);
+
+	if (uplinks && uplinks->uplink_mtu >= LIMIT_UPLINK_MTU_MIN)
+		mtu = MIN_OF(mtu, uplinks->uplink_mtu - net_overlay_overhead(&encrypted));
+	return MIN_OF(mtu + net_overlay_overhead(&plain), LIMIT_TUNNEL_PROBE);
+}
+
 int encryption_failure(const struct networks *nets, struct err *e)
 {
 	const struct err *failure = &nets->encryption->failure;
@@ -264,11 +309,13 @@ void encryption_warnings(const struct networks *nets, struct strs *ret)
 			net_ip_format(&c->incompatible, addr));
 }
 
-void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg), void *arg)
+void engine_encryption_attach(struct engine *engine, void (*changed)(void *arg),
+			      bool (*may_save)(void *arg), void *arg)
 {
 	struct encryption *c = engine_networks_of(engine)->encryption;
 
 	c->changed = changed;
+	c->may_save = may_save;
 	c->changed_arg = arg;
 }
 
@@ -277,6 +324,7 @@ void engine_encryption_detach(struct engine *engine)
 	struct encryption *c = engine_networks_of(engine)->encryption;
 
 	c->changed = NULL;
+	c->may_save = NULL;
 	keyring_clear(&c->ring);
 }
 

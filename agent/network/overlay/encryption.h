@@ -12,7 +12,7 @@
 #include "model/swarm/encryption.h"
 #include "net/overlay/transit.h"
 
-void encryption_open(struct networks *nets);
+void encryption_open(struct networks *nets, const char *data_root);
 void encryption_close(struct networks *nets, uv_close_cb closed);
 void encryption_free(struct encryption *c);
 
@@ -29,6 +29,8 @@ int encryption_with(const struct networks *nets, const char *node, struct err *e
 const struct keyring *encryption_keyring(const struct networks *nets);
 /* Returns the largest MTU of an encrypted overlay on this node's uplink, or 0 if it is unknown. */
 unsigned encryption_mtu_max(const struct networks *nets);
+/* Returns the size of the largest VXLAN packet that an encrypted overlay will send, in bytes. */
+unsigned encryption_probe_size(const struct networks *nets);
 /* Returns why the endpoint does not work, or 0 if it does or only waits for new keys. */
 int encryption_failure(const struct networks *nets, struct err *e);
 /* Appends the warnings for `info`. */

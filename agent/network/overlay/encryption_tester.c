@@ -18,12 +18,9 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/network/overlay/encryption.h"
-#include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/encryption_tester.h"
-#include "base/limits/network/tunnel.h"
 #include "base/log.h"
-#include "model/wire/session.h"
 #include "net/overlay/tunnel_probe.h"
 
 /* Probes that are read at a time: twice what a batch in each direction brings. */
@@ -100,20 +97,6 @@ static void socket_open(struct networks *nets, uint64_t life)
 	net_op_start(nets, NULL, &o->op);
 }
 
-/* Returns the size of the largest VXLAN packet that an encrypted overlay will send, in bytes. */
-static unsigned full_size(const struct networks *nets)
-{
-	const struct session_peer *uplinks =
-		overlay_table_find(mesh_network(nets)->table, SESSION_UPLINKS);
-	const struct net_overlay plain = {.data_ip = nets->data_ip};
-	const struct net_overlay encrypted = {.data_ip = nets->data_ip, .encrypted = true};
-	unsigned mtu = encryption_mtu_max(nets);
-
-	if (uplinks && uplinks->uplink_mtu >= LIMIT_UPLINK_MTU_MIN)
-		mtu = MIN_OF(mtu, uplinks->uplink_mtu - net_overlay_overhead(&encrypted));
-	return MIN_OF(mtu + net_overlay_overhead(&plain), LIMIT_TUNNEL_PROBE);
-}
-
 static void probe_send(const struct networks *nets, int fd, const struct tunnel_peer *to,
 		       unsigned size, bool response)
 {
@@ -172,7 +155,7 @@ static void probes_read(const struct networks *nets, int fd)
 			node_set_add(&t->port_open, peer->number);
 		} else if (!port_is_untested(nets, peer)) {
 			result_add(t, &t->reached, peer->number);
-			if (p.size >= full_size(nets))
+			if (p.size >= encryption_probe_size(nets))
 				result_add(t, &t->passed, peer->number);
 		}
 	}
@@ -203,7 +186,7 @@ static void batch_send(const struct networks *nets)
 			if (port_is_untested(nets, p))
 				probe_send(nets, t->port_fd, p, 0, false);
 			probe_send(nets, t->fd, p, 0, false);
-			probe_send(nets, t->fd, p, full_size(nets), false);
+			probe_send(nets, t->fd, p, encryption_probe_size(nets), false);
 			(void)snprintf(t->cursor, sizeof t->cursor, "%s", p->node);
 			sent++;
 		}

@@ -1,7 +1,7 @@
 /*
  * The keys of the nodes that have encrypted overlays.
  *
- * The keyring holds what the managers sent, in memory only. A plan derived from it lists the cipher
+ * The keyring holds what the managers sent. A plan derived from it lists the cipher
  * and keys to use with each peer. This file does no I/O; encryption.c applies the plan.
  */
 #pragma once

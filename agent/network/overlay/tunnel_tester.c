@@ -89,9 +89,10 @@ struct tunnel_tester {
 	/* The current round, or the last one. */
 	bool running;
 	LIST_OF(struct tunnel_test) tests;
-	bool lacks_keys;   /* an encrypted test was left out for lack of a key or a common cipher */
-	unsigned attempts; /* how often its unanswered probes have been sent */
-	uv_timer_t timer;  /* starts the next attempt; inactive during the survey */
+	struct err lacks_keys;  /* why an encrypted test was left out: no key or no common cipher */
+	unsigned failed_rounds; /* in a row, up to this one */
+	unsigned attempts;      /* how often its unanswered probes have been sent */
+	uv_timer_t timer;       /* starts the next attempt; inactive during the survey */
 	void (*done)(void *arg); /* called at its end; NULL once the tests are stopped */
 	void *arg;
 
@@ -143,7 +144,8 @@ static void round_end(struct tunnel_tester *t)
 	LIST_EACH (test, &t->tests)
 		if (test_has_failed(test))
 			loss_report(t, test);
-	t->report.tested |= t->tests.n > 0 && !t->lacks_keys;
+	t->report.tested |= t->tests.n > 0 && !t->lacks_keys.code;
+	t->failed_rounds = t->report.failed.n ? t->failed_rounds + 1 : 0;
 	t->done(t->arg);
 }
 
@@ -374,9 +376,9 @@ static bool test_needs_port_probe(const struct tunnel_tester *t, const struct tu
 /*
  * Replaces the tests with those of a new round.
  *
- * A node that has traffic, or has just started, tests all its targets. An idle one tests one of
- * them now and then. A failed test is repeated in every round. If it is encrypted, the other node
- * then tests too, because port probes need the sockets of both.
+ * A node that has traffic or a failure, or has just started, tests all its targets. An idle one
+ * tests one of them now and then. A failed test is repeated in every round. If it is encrypted, the
+ * other node then tests too, because port probes need the sockets of both.
  *
  * A node that is cut off receives no traffic, and so looks idle. In a large swarm the senders may
  * not test it for minutes, so it tests one target in every round itself.
@@ -391,7 +393,7 @@ static void tests_choose(struct tunnel_tester *t)
 				      : n;
 	typeof(t->tests) tests = {0};
 
-	t->lacks_keys = false;
+	t->lacks_keys = ERR_INIT;
 	for (size_t i = 0; i < n * TUNNEL_KINDS; i++) {
 		const struct tunnel_target *target = &t->targets.list.v[i / TUNNEL_KINDS];
 		struct tunnel_test test = {.kind = i % TUNNEL_KINDS, .small_unanswered = true};
@@ -401,13 +403,11 @@ static void tests_choose(struct tunnel_tester *t)
 		if (!target_is_testable(t, target, test.kind, &test.to))
 			continue;
 		if (test.kind == TUNNEL_ENCRYPTED &&
-		    encryption_with(t->nets, target->node, NULL) < 0) {
-			t->lacks_keys = true;
+		    encryption_with(t->nets, target->node, &t->lacks_keys) < 0)
 			continue;
-		}
 		last = test_find(t, target->node, test.kind);
 		failed = last && test_has_failed(last);
-		full = failed || t->report.busy || !t->report.tested ||
+		full = failed || t->report.failed.n || t->report.busy || !t->report.tested ||
 		       (target->failing && test.kind == TUNNEL_ENCRYPTED);
 		test.probes_port = last && test_needs_port_probe(t, last);
 		test.request = probe_for(t->nets, target->node, t->channels[test.kind].size);
@@ -569,7 +569,9 @@ static void survey_start(struct tunnel_tester *t)
 					 .size = uplinks ? uplinks->uplink_mtu : 0};
 	if (encrypted && end && end->epoch)
 		s->channels[TUNNEL_ENCRYPTED] =
-			(struct channel){.ip = nets->advertised_ip, .life = end->life};
+			(struct channel){.ip = nets->advertised_ip,
+					 .size = encryption_probe_size(nets),
+					 .life = end->life};
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++) {
 		struct channel *wanted = &s->channels[kind], *c = &t->channels[kind];
 
@@ -611,6 +613,84 @@ struct tunnel_report *engine_tunnels_report(struct engine *engine)
 	return &engine_networks_of(engine)->tunnel_tester->report;
 }
 
+/* Describes a failed test for the node that joins. */
+static int test_explain(const struct tunnel_tester *t, const struct tunnel_test *test, int code,
+			struct err *e)
+{
+	const struct net_host *host = &t->nets->host;
+	auto_free char *transport = NULL;
+	char to[NET_IP_TEXT], source[NET_IP_TEXT];
+
+	if (test->kind == TUNNEL_PLAIN)
+		transport = xasprintf("UDP port %u",
+				      host->vxlan_port ? host->vxlan_port : NET_VXLAN_PORT);
+	else if (encryption_with(t->nets, test->request.to, NULL) == NET_ESP)
+		transport = xstrdup("IP protocol 50 (ESP)");
+	else
+		transport = xasprintf("UDP port %u (WireGuard)", net_transit_port(host));
+	net_ip_format(&test->to, to);
+	if (test->refused_source.family)
+		return err_set(
+			e, code,
+			"its packets with %s on %s are translated to the unknown address %s; "
+			"`shoal status` on a manager has the command that allows it",
+			to, transport, net_ip_format(&test->refused_source, source));
+	if (!test->small_unanswered)
+		return err_set(e, code,
+			       "it loses full-size packets to %s on %s; lower the MTU of its "
+			       "interface to that of the network between the nodes",
+			       to, transport);
+	return err_set(e, code,
+		       "it cannot reach %s on %s; allow that in both directions, in the provider's "
+		       "firewall and on both hosts",
+		       to, transport);
+}
+
+/* An unconfirmed failure may be a stopped daemon, so it passes in the end if others respond. */
+int engine_tunnels_check(struct engine *engine, struct err *e)
+{
+	const struct tunnel_tester *t = engine_networks_of(engine)->tunnel_tester;
+	const bool settled = t->failed_rounds >= LIMIT_TUNNEL_JOIN_ROUNDS;
+	const struct tunnel_test *failed = NULL;
+	bool reached = false;
+
+	if (t->nets->encrypts_all && encryption_failure(t->nets, e) < 0)
+		return e->code;
+	if (t->lacks_keys.code)
+		return err_set(e, t->lacks_keys.code == -EOPNOTSUPP ? -EOPNOTSUPP : -EINPROGRESS,
+			       "%s", err_text(&t->lacks_keys));
+	LIST_EACH (test, &t->tests)
+		if (!test_has_failed(test))
+			reached = true;
+		else if (!failed || test->failure_is_confirmed)
+			failed = test;
+	if (failed && failed->failure_is_confirmed)
+		return test_explain(t, failed, settled ? -EHOSTUNREACH : -EINPROGRESS, e);
+	if (failed)
+		return settled && reached ? 0 : test_explain(t, failed, -EINPROGRESS, e);
+	if (reached || !t->targets.list.n)
+		return 0;
+	if (t->report.kinds & t->targets.list.v[0].kinds)
+		return err_set(e, -EAFNOSUPPORT,
+			       "its address has another IP family than %s; give all nodes a "
+			       "--data-path-addr of the same family",
+			       str_or_empty(t->targets.list.v[0].addr));
+	return err_set(e, -EINPROGRESS, "its tunnel is not ready; see `shoal info`");
+}
+
+bool engine_is_cut_off(struct engine *engine)
+{
+	const struct tunnel_tester *t = engine_networks_of(engine)->tunnel_tester;
+	size_t silent = 0, confirmed = 0;
+
+	LIST_EACH (test, &t->tests)
+		if (test->small_unanswered || test->refused_source.family) {
+			silent++;
+			confirmed += test->failure_is_confirmed;
+		}
+	return confirmed >= 2 && 2 * silent > t->tests.n;
+}
+
 static void tester_clear(struct tunnel_tester *t)
 {
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
@@ -619,7 +699,8 @@ static void tester_clear(struct tunnel_tester *t)
 	table_done(&tunnel_targets_table, &t->targets);
 	table_done(&tunnel_report_table, &t->report);
 	free(TAKE_PTR(t->tests.v));
-	t->tests.n = 0;
+	t->tests.n = t->failed_rounds = 0;
+	t->lacks_keys = ERR_INIT;
 	t->done = NULL;
 }
 

@@ -13,3 +13,5 @@
 #define LIMIT_ENCRYPTION_PHASE_MS 20000u
 #define LIMIT_ENCRYPTION_NODE_MS 100u      /* and this much longer for each node */
 #define LIMIT_ENCRYPTION_SWITCH_MS 300000u /* for a whole switch, and for an abandoned test */
+
+#define LIMIT_TRANSIT_SAVED (4u << 20) /* bytes of the saved keys; LIMIT_MESH_NODES need half */

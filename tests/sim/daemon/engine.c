@@ -131,7 +131,8 @@ const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
 	return NULL;
 }
 
-void engine_encryption_attach(struct engine *e, void (*changed)(void *arg), void *arg)
+void engine_encryption_attach(struct engine *e, void (*changed)(void *arg),
+			      bool (*may_save)(void *arg), void *arg)
 {
 }
 

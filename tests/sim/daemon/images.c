@@ -193,6 +193,16 @@ struct tunnel_report *engine_tunnels_report(struct engine *engine)
 	return NULL;
 }
 
+int engine_tunnels_check(struct engine *engine, struct err *e)
+{
+	return 0;
+}
+
+bool engine_is_cut_off(struct engine *engine)
+{
+	return false;
+}
+
 void engine_tunnels_stop(struct engine *engine)
 {
 }

@@ -259,6 +259,7 @@ __attribute__((unused)) static struct container *rig_container(struct engine *e,
 	c->name = xstrdup(name);
 	c->config.hostname = xstrndup(id, 12);
 	c->host.network_mode = xstrdup(mode);
+	c->link_local_closed = true;
 	c->hosts_path = xasprintf("%s/%s-hosts", world_dir, name);
 	c->resolv_path = xasprintf("%s/%s-resolv", world_dir, name);
 	c->hostname_path = xasprintf("%s/%s-hostname", world_dir, name);

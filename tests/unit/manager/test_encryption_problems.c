@@ -5,7 +5,6 @@
 
 #include "base/str.h"
 #include "manager/problems/scan.h"
-#include "model/swarm/proxy.h"
 
 /* Returns the title, message and advice of the problem with this code, or "". */
 static const char *problem(const char *code)
@@ -35,44 +34,62 @@ static void address_set(unsigned i, const char *addr)
 	controllers_update(c, n);
 }
 
-static void object_add(struct object *o)
+/* Lets the leader check the switch once more. */
+static void leader_check(void)
 {
-	struct changes batch;
-
-	changes_init(&batch);
-	changes_create(&batch, o);
-	controllers_apply(c, &batch);
+	controllers_pass(c, NS_PER_SEC);
 }
 
-static void plain_traffic_needs_two_public_nodes_and_a_plain_network(void **state)
+static void a_swarm_with_a_public_address_encrypts_once_every_pair_passes(void **state)
 {
-	struct network *safe = network_make(c, "safe", "10.2.0.0/24");
-
-	strmap_set(&safe->spec.options, OPTION_ENCRYPTED, "");
-	object_add(&safe->o);
-	address_set(1, "203.0.113.1");
-	address_set(2, "2001:db8::2");
+	leader_check();
+	assert_int_equal(cluster()->encryption_test, 0);
 	assert_string_equal(problem("traffic-unencrypted"), "");
-	network_add(c, "back", "10.1.0.0/24");
-	assert_contains(problem("traffic-unencrypted"),
-			"network back pass in plain text between 2");
-	assert_contains(problem("traffic-unencrypted"), "Run `shoal swarm update --encrypt`");
-	address_set(2, "100.64.0.2");
-	assert_string_equal(problem("traffic-unencrypted"), "");
-}
-
-static void either_choice_ends_the_warning_about_the_proxy(void **state)
-{
-	struct swarm_proxy *p = object_new(KIND_PROXY, PROXY_ID, c->now);
-
-	p->spec.enabled = true;
-	object_add(&p->o);
-	address_set(1, "203.0.113.1");
 	address_set(2, "203.0.113.2");
-	assert_contains(problem("traffic-unencrypted"), "The HTTP proxy's requests");
-	swarm_encrypt();
+	leader_check();
+	assert_int_not_equal(cluster()->encryption_test, 0);
+	node_report(1, 1u << 3, 1u << 3, NULL);
+	node_report(2, 0, 0, NULL);
+	node_report(3, 0, 0, NULL);
+	controllers_pass(c, 60 * NS_PER_SEC);
+	assert_false(cluster()->encrypted);
+	assert_contains(problem("traffic-unencrypted"), "cannot reach n1 and n3 on UDP port 4790");
+	controllers_pass(c, LIMIT_ENCRYPTION_SWITCH_MS * NS_PER_MS);
+	controllers_reset(c);
+	leader_check();
+	nodes_report_success();
+	leader_check();
+	assert_true(cluster()->encrypted);
+	assert_int_equal(cluster()->encryption_test, 0);
 	assert_string_equal(problem("traffic-unencrypted"), "");
+}
+
+static void the_switch_waits_until_all_nodes_are_upgraded(void **state)
+{
+	struct node *n = node_edit(3);
+
+	n->description.feature_level = FEATURE_ENCRYPT_ALL;
+	controllers_update(c, n);
+	address_set(1, "2001:db8::1");
+	leader_check();
+	assert_int_equal(cluster()->encryption_test, 0);
+	assert_contains(problem("traffic-unencrypted"), "not all nodes have been upgraded");
+	n = node_edit(3);
+	n->description.feature_level = FEATURE_LEVEL;
+	controllers_update(c, n);
+	leader_check();
+	assert_int_not_equal(cluster()->encryption_test, 0);
+}
+
+static void the_operators_choice_ends_the_test_and_the_warning(void **state)
+{
+	address_set(1, "203.0.113.1");
+	leader_check();
+	nodes_report_success();
 	assert_int_equal(request(CONTROL_ENCRYPTION_OFF, NULL), 0);
+	leader_check();
+	assert_false(cluster()->encrypted);
+	assert_int_equal(cluster()->encryption_test, 0);
 	assert_string_equal(problem("traffic-unencrypted"), "");
 }
 
@@ -114,8 +131,9 @@ static void a_restore_to_before_the_switch_is_reported(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		SWARM_TEST(plain_traffic_needs_two_public_nodes_and_a_plain_network),
-		SWARM_TEST(either_choice_ends_the_warning_about_the_proxy),
+		SWARM_TEST(a_swarm_with_a_public_address_encrypts_once_every_pair_passes),
+		SWARM_TEST(the_switch_waits_until_all_nodes_are_upgraded),
+		SWARM_TEST(the_operators_choice_ends_the_test_and_the_warning),
 		SWARM_TEST(a_node_that_cannot_encrypt_is_reported_and_gets_no_task),
 		SWARM_TEST(a_restore_to_before_the_switch_is_reported),
 	};

@@ -113,7 +113,7 @@ static void host_start(unsigned i, const struct network *n, const struct session
 	struct container *c;
 
 	rig_open(h->e);
-	engine_encryption_attach(h->e, on_report, h);
+	engine_encryption_attach(h->e, on_report, NULL, h);
 	engine_overlay_self(h->e, node);
 	engine_overlay_node(h->e, addr, 4789);
 	engine_overlay_set(h->e, n);
