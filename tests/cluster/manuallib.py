@@ -30,7 +30,6 @@ HOST_COMMANDS = {
     "sudo cmake --install build --prefix /usr/local":
         ("tests/deploy/test_package.py", '"cmake", "--install", BUILD, "--prefix"'),
     "sudo ufw allow 80,443/tcp": ("tests/cluster/test_proxy_firewall.py", 'ufw("allow", "80,443/tcp")'),
-    "sudo shoal swarm update --encrypt": ("tests/vm/test_encrypt_all.py", "shoal swarm update --encrypt 2>&1"),
     "sudo reboot": ("tests/vm/vmsite.py", "systemctl reboot"),
     "systemctl is-active shoald.socket shoald":
         ("tests/vm/guest/check_debian.py", '"systemctl", "is-active", "shoald.socket", "shoald"'),

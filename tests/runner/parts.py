@@ -197,7 +197,13 @@ def part_uptime_soak(plan):
 
 def part_vm(plan):
     """cgroup v2, systemd and encryption, in virtual machines"""
-    plan.pytest("vm", "tests/vm", (plan.programs(),), "not systems", rank=RANK_VM, load=COMPUTES + WAITS)
+    plan.pytest("vm", "tests/vm", (plan.programs(),), "not systems and not encryption", rank=RANK_VM, load=COMPUTES + WAITS)
+
+
+def part_vm_encryption(plan):
+    """a new swarm's encryption, in two virtual machines"""
+    plan.pytest("vm:encryption", "tests/vm", (plan.programs(),), "encryption", rank=RANK_VM, load=COMPUTES + WAITS,
+                all_slow=True)
 
 
 def part_vm_systems(plan):
@@ -232,7 +238,7 @@ def part_meta_mutants(plan):
 PARTS = {name.removeprefix("part_").replace("_", ":"): part
          for name, part in list(globals().items()) if name.startswith("part_")}
 QUICK_PARTS = ("unit", "source", "deploy", "host", "cluster", "meta")
-SLOW_PARTS = (*QUICK_PARTS, "unit:models", "chaos", "faults", "uptime")
+SLOW_PARTS = (*QUICK_PARTS, "unit:models", "chaos", "faults", "uptime", "vm:encryption")
 TIERS = {"quick": QUICK_PARTS, "slow": SLOW_PARTS,
          "full": (*SLOW_PARTS, "unit:asan", "source:lint", "source:clang", "vm", "meta:flaws")}
 TIMED_PARTS = ("unit:fuzz", "uptime:soak")  # For these, --minutes is a duration instead of the run's time limit.

@@ -22,6 +22,7 @@ ESSENTIAL = {
     "moves": ("test_move",),
     "backups": ("backup", "restore", "test_snapshots"),
     "failed deployments": ("failed_deployments", "broken_deployments", "stack_failures"),
+    "encryption": ("encrypted_default",),
     "tenants": ("tenants", "stack_scope", "network_policy", "test_tokens", "permissions", "test_grants", "quota"),
 }
 ESSENTIAL_FILE = re.compile(rf"tests/.*({'|'.join(word for words in ESSENTIAL.values() for word in words)})")

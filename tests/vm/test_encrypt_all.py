@@ -4,56 +4,20 @@ Swarm-wide encryption between two machines, with WireGuard and with ESP, and wha
 Each route from a to a task on b carries its own text over one connection. The tests of a cipher depend on each other.
 """
 
-import shutil
 import socket
-import struct
 from functools import partial
 
 import pytest
 
-import vmimage
 import vmlib
 import vmpair
-from vmcipher import ECHO, NO_WIREGUARD, VXLAN, WAYS, WIREGUARD, clear_frame
+from vmcipher import ECHO, MARK, NO_WIREGUARD, VXLAN, WAYS, WIREGUARD, DiskHost, clear_frame, is_plain, port_of
 
 pytestmark = pytest.mark.skipif(vmlib.missing() is not None, reason=vmlib.missing() or "")
-MARK = "plain text of "
 BEAT = (MARK + "a datagram").ljust(777)
 SEALED_BEAT = range(850, 950)  # bytes on the wire; no probe, handshake or small request has such a size
 LARGE = 10000  # repetitions of a flow's text, which fill more than a hundred packets
 SITE = "web.localhost"
-
-
-class Host(vmpair.Host):
-    """It has HAProxy, and a data root that outlives a reset."""
-
-    def add(self, into):
-        (into / "haproxy").mkdir()
-        vmlib.copy_libraries(shutil.which("haproxy"), into / "haproxy")
-        shutil.copy(shutil.which("haproxy"), into / "bin")
-        vmimage.call("mkfs.ext4", "-q", self.work / "disk", "256M")
-
-    def hardware(self, image):
-        return [*super().hardware(image), "-drive", f"file={self.work / 'disk'},format=raw,if=virtio,cache=unsafe",
-                "-action", "reboot=reset"]
-
-    def configure(self):
-        super().configure()
-        self.sh("cp -n /shoal/haproxy/* /usr/lib; mkdir /run/data; mount /dev/vdb /run/data")
-
-    def plain_sockets(self):
-        return self.sh(f"ss -Hlun sport {VXLAN}; ss -Hwan src {self.address(4)}; ss -Hwan src [{self.address(6)}]")
-
-    def mtu(self, where, device="eth0"):
-        return int(self.sh(f"nsenter --net={where} ip link show {device}").split(" mtu ")[1].split()[0])
-
-
-def port_of(packet):
-    return packet.protocol == socket.IPPROTO_UDP and struct.unpack_from("!H", packet.payload, 2)[0]
-
-
-def is_plain(packet):
-    return port_of(packet) == VXLAN or MARK.encode() in packet.payload
 
 
 def is_icmp(packet):
@@ -146,7 +110,7 @@ class Swarm:
 
 @pytest.fixture(scope="module", name="pair")
 def fixture_pair(tmp_path_factory):
-    with vmpair.booted(tmp_path_factory.mktemp("pair"), kind=Host) as pair:
+    with vmpair.booted(tmp_path_factory.mktemp("pair"), kind=DiskHost) as pair:
         yield pair
 
 

@@ -101,9 +101,9 @@ class Pair:
         (network,) = c["NetworkSettings"]["Networks"].values()
         return Task(f"/proc/{c['State']['Pid']}/ns/net", network["IPAddress"])
 
-    def packets(self):
+    def packets(self, capture=None):
         """All of IP that has crossed the wire. `source` is the sender's number."""
-        data, at, found = self.capture.read_bytes(), 24, []
+        data, at, found = (capture or self.capture).read_bytes(), 24, []
         while at + 16 <= len(data) and (end := at + 16 + struct.unpack_from("I", data, at + 8)[0]) <= len(data):
             kind, ip, at = data[at + 28:at + 30], data[at + 30:end], end
             if kind == b"\x08\x00":

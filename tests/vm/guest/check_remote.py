@@ -33,9 +33,10 @@ def sh(line):
     return done.stdout.strip()
 
 
-def start():
+def start(timers=None):
     daemons.append(subprocess.Popen(["shoald", "--data-root", "/run/data", "--exec-root", "/run/shoal",
-                                     "--host", "unix://" + SOCKET]))
+                                     "--host", "unix://" + SOCKET],
+                                    env={**os.environ, "SHOAL_TEST_TIMERS": timers} if timers else None))
 
 
 def kill():
@@ -186,6 +187,19 @@ class Flow:
                 self.pause = max(self.post(), self.pause)
         except (OSError, http.client.HTTPException) as e:
             self.error = repr(e)
+
+
+def page(tls_host, path):
+    """Returns the page that this machine's proxy serves, or None."""
+    with contextlib.suppress(OSError, http.client.HTTPException), socket.create_connection(("127.0.0.1", 443), 10) as s:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        client = http.client.HTTPConnection(tls_host)
+        client.sock = context.wrap_socket(s, server_hostname=tls_host)
+        with contextlib.closing(client):
+            client.request("GET", path)
+            return client.getresponse().read().decode()
+    return None
 
 
 def flow_begin(name, where, address, port, text, tls_host=None):
