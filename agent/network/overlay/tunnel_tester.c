@@ -84,6 +84,7 @@ struct tunnel_tester {
 	struct tunnel_targets targets; /* the peers that the manager has named */
 	struct tunnel_report report;   /* its `failed` is updated only at the end of a round */
 	uint64_t packets_sent;         /* by all overlays, as of the last survey */
+	bool reached;                  /* a test has passed */
 	unsigned rounds;               /* the number of rounds that have had targets */
 
 	/* The current round, or the last one. */
@@ -144,6 +145,8 @@ static void round_end(struct tunnel_tester *t)
 	LIST_EACH (test, &t->tests)
 		if (test_has_failed(test))
 			loss_report(t, test);
+		else
+			t->reached = true;
 	t->report.tested |= t->tests.n > 0 && !t->lacks_keys.code;
 	t->failed_rounds = t->report.failed.n ? t->failed_rounds + 1 : 0;
 	t->done(t->arg);
@@ -376,9 +379,9 @@ static bool test_needs_port_probe(const struct tunnel_tester *t, const struct tu
 /*
  * Replaces the tests with those of a new round.
  *
- * A node that has traffic or a failure, or has just started, tests all its targets. An idle one
- * tests one of them now and then. A failed test is repeated in every round. If it is encrypted, the
- * other node then tests too, because port probes need the sockets of both.
+ * A node that has traffic or a confirmed failure, or has just started, tests all its targets. An
+ * idle one tests one of them now and then. A failed test is repeated in every round. If it is
+ * encrypted, the other node then tests too, because port probes need the sockets of both.
  *
  * A node that is cut off receives no traffic, and so looks idle. In a large swarm the senders may
  * not test it for minutes, so it tests one target in every round itself.
@@ -392,7 +395,10 @@ static void tests_choose(struct tunnel_tester *t)
 				      ? random_u64() % n
 				      : n;
 	typeof(t->tests) tests = {0};
+	bool suspect = false;
 
+	LIST_EACH (loss, &t->report.failed)
+		suspect |= loss->confirmed;
 	t->lacks_keys = ERR_INIT;
 	for (size_t i = 0; i < n * TUNNEL_KINDS; i++) {
 		const struct tunnel_target *target = &t->targets.list.v[i / TUNNEL_KINDS];
@@ -407,7 +413,7 @@ static void tests_choose(struct tunnel_tester *t)
 			continue;
 		last = test_find(t, target->node, test.kind);
 		failed = last && test_has_failed(last);
-		full = failed || t->report.failed.n || t->report.busy || !t->report.tested ||
+		full = failed || suspect || t->report.busy || !t->report.tested ||
 		       (target->failing && test.kind == TUNNEL_ENCRYPTED);
 		test.probes_port = last && test_needs_port_probe(t, last);
 		test.request = probe_for(t->nets, target->node, t->channels[test.kind].size);
@@ -652,7 +658,6 @@ int engine_tunnels_check(struct engine *engine, struct err *e)
 	const struct tunnel_tester *t = engine_networks_of(engine)->tunnel_tester;
 	const bool settled = t->failed_rounds >= LIMIT_TUNNEL_JOIN_ROUNDS;
 	const struct tunnel_test *failed = NULL;
-	bool reached = false;
 
 	if (t->nets->encrypts_all && encryption_failure(t->nets, e) < 0)
 		return e->code;
@@ -660,15 +665,13 @@ int engine_tunnels_check(struct engine *engine, struct err *e)
 		return err_set(e, t->lacks_keys.code == -EOPNOTSUPP ? -EOPNOTSUPP : -EINPROGRESS,
 			       "%s", err_text(&t->lacks_keys));
 	LIST_EACH (test, &t->tests)
-		if (!test_has_failed(test))
-			reached = true;
-		else if (!failed || test->failure_is_confirmed)
+		if (test_has_failed(test) && (!failed || test->failure_is_confirmed))
 			failed = test;
 	if (failed && failed->failure_is_confirmed)
 		return test_explain(t, failed, settled ? -EHOSTUNREACH : -EINPROGRESS, e);
 	if (failed)
-		return settled && reached ? 0 : test_explain(t, failed, -EINPROGRESS, e);
-	if (reached || !t->targets.list.n)
+		return settled && t->reached ? 0 : test_explain(t, failed, -EINPROGRESS, e);
+	if (t->reached || !t->targets.list.n)
 		return 0;
 	if (t->report.kinds & t->targets.list.v[0].kinds)
 		return err_set(e, -EAFNOSUPPORT,
@@ -688,7 +691,7 @@ bool engine_is_cut_off(struct engine *engine)
 			silent++;
 			confirmed += test->failure_is_confirmed;
 		}
-	return confirmed >= 2 && 2 * silent > t->tests.n;
+	return confirmed >= 2 && 2 * silent > t->targets.list.n;
 }
 
 static void tester_clear(struct tunnel_tester *t)
@@ -701,6 +704,7 @@ static void tester_clear(struct tunnel_tester *t)
 	free(TAKE_PTR(t->tests.v));
 	t->tests.n = t->failed_rounds = 0;
 	t->lacks_keys = ERR_INIT;
+	t->reached = false;
 	t->done = NULL;
 }
 
