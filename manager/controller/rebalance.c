@@ -422,6 +422,7 @@ static void rebalance_service_event(struct controller *controller, const struct 
 static bool takes_tasks(const struct node *n)
 {
 	return n && n->status.state == NODE_READY && !n->description.withdrawn &&
+	       !n->description.tunnels_untested && !n->description.cut_off &&
 	       n->spec.availability == AVAILABILITY_ACTIVE;
 }
 

@@ -290,7 +290,8 @@ enum dns_node_reason dns_node_reason(const struct store *s, const struct dns_evi
 		return reason;
 	if (n->status.state != NODE_READY || (evidence && evidence->unheard(evidence->manager, n)))
 		return DNS_NODE_UNHEARD;
-	if (evidence && node_is_cut_off(s, evidence->tunnels(evidence->manager, n), n))
+	if (n->description.tunnels_untested ||
+	    (evidence && node_is_cut_off(s, evidence->tunnels(evidence->manager, n), n)))
 		return DNS_NODE_CUT_OFF;
 	return reason;
 }

@@ -349,6 +349,8 @@ int slot_target_check(const struct store *s, const struct service *svc, const st
 		      "into the name";
 	else if (n->status.state != NODE_READY)
 		why = "is not ready";
+	else if (n->description.tunnels_untested)
+		why = "has not passed its tunnel test; see `shoal status`";
 	return why ? err_set(e, -EINVAL, "node %.64s %s", node_id_name(s, n->o.id), why) : 0;
 }
 

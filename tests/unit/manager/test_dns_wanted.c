@@ -186,6 +186,12 @@ static void a_node_without_tunnels_is_cut_off_unless_it_has_the_only_task(void *
 	assert_string_equal(reason(0), "cut-off");
 }
 
+static void a_node_is_not_listed_before_its_first_tunnel_test(void **state)
+{
+	NODE_EDIT(0)->description.tunnels_untested = true;
+	assert_string_equal(reason(0), "cut-off");
+}
+
 static void a_listed_node_is_told_to_wait_and_keeps_its_proxy(void **state)
 {
 	char id[CERTIFICATE_ID_MAX];
@@ -224,6 +230,7 @@ int main(void)
 		DNS_TEST(each_defect_of_a_node_is_a_reason),
 		DNS_TEST(most_nodes_going_down_together_is_an_outage),
 		DNS_TEST(a_node_without_tunnels_is_cut_off_unless_it_has_the_only_task),
+		DNS_TEST(a_node_is_not_listed_before_its_first_tunnel_test),
 		DNS_TEST(a_listed_node_is_told_to_wait_and_keeps_its_proxy),
 	};
 
