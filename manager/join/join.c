@@ -69,8 +69,10 @@ static void join_reply(struct join *j, int status, const char *message)
 
 static void join_refuse(struct join *j, const struct err *e)
 {
-	log_warn("rejected a join request from %s: %s", stream_peer(j->stream)->address,
-		 err_text(e));
+	/* A node of that level now checks its ciphers, and repeats the request. */
+	if (e->code != JOIN_MUST_ENCRYPT || j->request.feature_level < FEATURE_ENCRYPT_ALL)
+		log_warn("rejected a join request from %s: %s", stream_peer(j->stream)->address,
+			 err_text(e));
 	join_reply(j, e->code, err_text(e));
 }
 

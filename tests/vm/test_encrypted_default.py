@@ -20,8 +20,8 @@ def fixture_pair(tmp_path_factory):
         yield pair
 
 
-def assert_tasks_talk(pair):
-    near, far = (pair.task(host, "app") for host in pair.both)
+def assert_tasks_talk(pair, near):
+    far = pair.task(pair.b, "app")
     pair.b.listen(far.where, "udp", ECHO)
     pair.wait("an echo", lambda: pair.a.ask(near.where, "udp", far.address, ECHO, MARK) == MARK)
     packets = pair.packets()
@@ -44,17 +44,18 @@ def test_a_join_names_the_closed_port_and_the_node_gets_no_task(pair):
 
 def test_after_the_repair_tasks_talk_and_nothing_is_plain(pair):
     pair.a.sh("nft delete table inet cloud")
-    assert_tasks_talk(pair)
+    assert_tasks_talk(pair, pair.task(pair.a, "app"))
 
 
 def test_a_worker_that_reboots_without_a_manager_runs_its_task_and_reaches_the_other(pair):
     assert pair.wait("the saved keys", lambda: pair.b.sh(f"stat -c %a {KEYS} || true")) == "600"
     pair.b.sh("sync")
+    near = pair.task(pair.a, "app")
     pair.a.kill()
     pair.b.reset()
     pair.b.configure()
     pair.b.start("boot-wait=1s")
-    assert_tasks_talk(pair)
+    assert_tasks_talk(pair, near)
 
 
 def test_no_key_stays_on_the_disk_with_autolock_or_after_leaving(pair):

@@ -26,6 +26,7 @@ mount -t sysfs -o nosuid,nodev,noexec sys /sys
 mount -t tmpfs -o mode=755 run /run
 mount -t tmpfs -o mode=1777 tmp /tmp
 mkdir -p /dev/pts /dev/shm /dev/mqueue
+ln -s /proc/self/fd/0 /dev/stdin # for nft
 mount -t devpts -o mode=620,gid=5 devpts /dev/pts
 mount -t tmpfs shm /dev/shm
 mount -t cgroup2 -o nosuid,nodev,noexec,nsdelegate cgroup2 /sys/fs/cgroup
