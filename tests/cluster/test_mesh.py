@@ -331,6 +331,7 @@ def test_a_drained_node_with_a_new_address_answers(swarm):
         # A node waits 30 seconds for an address that the user has named to return.
         wait_reached(tasks, host(swarm, "hub"), new, PORT, seconds=90)
     change(swarm, node, Availability="active")
+    wait_for("no node is cut off", lambda: not any(n["Description"].get("CutOff") for n in swarm.get("m1", "/nodes")), 60)
 
 
 @pytest.mark.slow

@@ -179,7 +179,7 @@ def test_nodes_at_different_sites(make_cluster, name):
     shell(swarm, "w1", on_worker)
     # A real router gets complete checksums. Linux's NAT corrupts that of a tunnel packet whose inner one is pending.
     shell(swarm, "m1 w1", "ethtool --offload eth0 tx off")
-    swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0", "AdvertiseAddr": first})
+    swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0", "AdvertiseAddr": first, "Encrypt": False})
     token = swarm.get("m1", "/swarm")["JoinTokens"]["Worker"]
     swarm.ask("w1", "POST", "/swarm/join",
               {"ListenAddr": "0.0.0.0", "AdvertiseAddr": second, "RemoteAddrs": [first], "JoinToken": token})
