@@ -46,6 +46,15 @@ bool net_ip_equal(const struct net_ip *a, const struct net_ip *b)
 	return net_ip_compare(a, b) == 0;
 }
 
+struct net_ip net_ip_unmap(struct net_ip ip)
+{
+	static const uint8_t mapped[12] = {[10] = 0xff, 0xff};
+
+	if (ip.family == AF_INET6 && memcmp(ip.b, mapped, sizeof mapped) == 0)
+		ip = (struct net_ip){AF_INET, {ip.b[12], ip.b[13], ip.b[14], ip.b[15]}};
+	return ip;
+}
+
 bool net_ip_is_loopback(const struct net_ip *ip)
 {
 	static const uint8_t one[16] = {[15] = 1};

@@ -41,6 +41,8 @@ char *net_ip_format(const struct net_ip *ip, char ret[NET_IP_TEXT]);
 bool net_ip_equal(const struct net_ip *a, const struct net_ip *b);
 /* Compares by family and then by bytes. The result is like memcmp()'s. */
 int net_ip_compare(const struct net_ip *a, const struct net_ip *b);
+/* Returns the IPv4 address within an IPv4-mapped IPv6 address, and any other address unchanged. */
+struct net_ip net_ip_unmap(struct net_ip ip);
 bool net_ip_is_loopback(const struct net_ip *ip);
 bool net_ip_is_link_local(const struct net_ip *ip);
 /*

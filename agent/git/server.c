@@ -77,10 +77,7 @@ void git_server_done(struct git_server *s)
 /* A connection to the unspecified address also reaches this host. */
 static bool address_is_local(struct net_ip ip)
 {
-	static const uint8_t mapped[12] = {[10] = 0xff, 0xff};
-
-	if (ip.family == AF_INET6 && memcmp(ip.b, mapped, sizeof mapped) == 0)
-		ip = (struct net_ip){AF_INET, {ip.b[12], ip.b[13], ip.b[14], ip.b[15]}};
+	ip = net_ip_unmap(ip);
 	return net_ip_is_loopback(&ip) || net_ip_is_link_local(&ip) ||
 	       net_ip_equal(&ip, &(struct net_ip){.family = ip.family});
 }

@@ -21,6 +21,7 @@
 #include "base/spawn.h"
 #include "base/str.h"
 #include "base/text/base64.h"
+#include "builder/source/link_local.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/registry/policy/proxy.h"
 
@@ -250,6 +251,8 @@ struct process {
 	bool returned;      /* `line` has ended in a carriage return */
 	struct buf failure; /* the first line that reports one */
 	bool host_key_refused;
+	int listener;       /* see link_local.h; -1 if its connections are not checked */
+	struct err refusal; /* of a connection */
 };
 
 static int guard_spawn(struct process *p)
@@ -273,6 +276,7 @@ static int process_spawn(struct process *p, const char *dir, const char *const *
 {
 	const char *argv[16] = {p->g->program};
 	auto_close int out = -1, err = -1;
+	struct spawn s;
 	int ends[2];
 
 	for (size_t n = 1; *args && n < ARRAY_LEN(argv) - 1;)
@@ -283,13 +287,14 @@ static int process_spawn(struct process *p, const char *dir, const char *const *
 		p->pipes[i] = (struct pollfd){.fd = ends[0], .events = POLLIN};
 		*(i ? &err : &out) = ends[1];
 	}
-	p->pid = spawn_start(&(struct spawn){.argv = argv,
-					     .envp = (const char *const *)p->g->env.v,
-					     .dir = dir,
-					     .stdio = {SPAWN_NULL, out, err},
-					     .flags = SPAWN_SET_GROUP,
-					     .group = p->guard},
-			     NULL);
+	s = (struct spawn){.argv = argv,
+			   .envp = (const char *const *)p->g->env.v,
+			   .dir = dir,
+			   .stdio = {SPAWN_NULL, out, err},
+			   .flags = SPAWN_SET_GROUP,
+			   .group = p->guard};
+	p->pid = source_link_local_is_allowed(p->g->job) ? spawn_start(&s, NULL)
+							 : source_spawn_filtered(&s, &p->listener);
 	return MIN_OF(p->pid, 0);
 }
 
@@ -355,7 +360,8 @@ static int process_read(struct process *p, struct err *e)
 	uint64_t output_ms = clock_mono_ms();
 
 	while (p->pipes[0].fd >= 0 || p->pipes[1].fd >= 0) {
-		struct pollfd polled[] = {p->pipes[0], p->pipes[1]};
+		struct pollfd polled[] = {
+			p->pipes[0], p->pipes[1], {.fd = p->listener, .events = POLLIN}};
 		int ready = poll(polled, ARRAY_LEN(polled), DISK_CHECK_MS);
 
 		if (disk_check(p->g, e) < 0)
@@ -365,6 +371,8 @@ static int process_read(struct process *p, struct err *e)
 		else if (clock_mono_ms() - output_ms >= (uint64_t)p->g->stall_s * 1000)
 			return err_set(e, -ETIMEDOUT, "git made no progress for %d seconds",
 				       p->g->stall_s);
+		if (polled[2].revents & POLLIN)
+			source_connect_check(p->listener, &p->refusal);
 		for (int i = 0; ready > 0 && i < 2; i++) {
 			char data[LINE_MAX_BYTES];
 			ssize_t n;
@@ -400,6 +408,8 @@ static int process_wait(struct process *p, const char *command, struct err *e)
 		rc = cancel_check(cancel, e);
 	if (rc < 0 || status == 0)
 		return rc;
+	if (p->refusal.code)
+		return err_set(e, p->refusal.code, "%s", err_text(&p->refusal));
 	if (p->host_key_refused)
 		return err_set(
 			e, -EKEYREJECTED,
@@ -415,6 +425,7 @@ int git_command_run(struct git_command *g, const char *dir, const char *const *a
 {
 	struct process p = {.g = g,
 			    .guard_pipe = -1,
+			    .listener = -1,
 			    .pipes = {{.fd = -1}, {.fd = -1}},
 			    .output = ret,
 			    .line = BUF_INIT(LINE_MAX_BYTES),
@@ -423,8 +434,18 @@ int git_command_run(struct git_command *g, const char *dir, const char *const *a
 
 	if (rc == 0)
 		rc = process_spawn(&p, dir, args);
-	rc = rc < 0 ? err_code(e, rc, "cannot execute %s", g->program) : process_wait(&p, *args, e);
+	/* A container manager above the daemon may have the only listener that the kernel allows.
+	 */
+	if (rc == -EBUSY)
+		rc = err_set(e, rc,
+			     "cannot keep git from link-local addresses, because the daemon's "
+			     "system calls are already intercepted; build with --network=host");
+	else if (rc < 0)
+		rc = err_code(e, rc, "cannot execute %s", g->program);
+	else
+		rc = process_wait(&p, *args, e);
 	guard_stop(&p);
+	fd_close_at(&p.listener);
 	fd_close_at(&p.pipes[0].fd);
 	fd_close_at(&p.pipes[1].fd);
 	buf_done(&p.line);

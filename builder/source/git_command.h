@@ -29,8 +29,8 @@ void git_command_done(struct git_command *g);
 
 /*
  * Runs git in `dir` with NULL-terminated arguments. Appends its standard output to `ret` unless
- * that is NULL. Returns -EREMOTEIO and git's error message if it fails, or -EKEYREJECTED if
- * ssh has refused the server's host key.
+ * that is NULL. Returns -EREMOTEIO and git's error message if it fails, -EKEYREJECTED if ssh has
+ * refused the server's host key, or -EPERM if the server has a link-local address.
  */
 int git_command_run(struct git_command *g, const char *dir, const char *const *args,
 		    struct buf *ret, struct err *e);

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/limits/build/source.h"
 #include "builder/common/url.h"
+#include "builder/source/link_local.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/registry/download.h"
@@ -142,7 +143,7 @@ static int authorization_find(const struct build_job *job, const char *url, stru
 
 static int fetch_request(struct fetch *f, const char *url, const char *etag, struct err *e)
 {
-	struct download d = {url, etag, LIMIT_DOWNLOAD_STALL_S, on_body, f, NULL};
+	struct download d = {url, etag, LIMIT_DOWNLOAD_STALL_S, on_body, f, NULL, NULL};
 	auto_buf authorization = BUF_SECRET(AUTHORIZATION_MAX);
 	auto_digest *hash = digest_new();
 	struct download_result result = {0};
@@ -153,6 +154,7 @@ static int fetch_request(struct fetch *f, const char *url, const char *etag, str
 	if (rc < 0)
 		return rc;
 	d.authorization = authorization.len ? authorization.p : NULL;
+	d.peer_check = source_link_local_is_allowed(f->job) ? NULL : source_peer_check;
 	f->hash = hash;
 	rc = registry_download(f->job->host->registry, &d, f->job->cancel, &result, e);
 	f->status.completed = true;

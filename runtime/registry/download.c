@@ -29,6 +29,7 @@ struct transfer {
 	size_t discarded;
 	int rc; /* the error from `take` */
 	struct err *e;
+	struct err refusal; /* from `peer_check` */
 	char why[CURL_ERROR_SIZE];
 };
 
@@ -60,6 +61,15 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 	struct transfer *t = arg;
 
 	return cancel_check(t->cancel, NULL) < 0;
+}
+
+static curl_socket_t on_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
+{
+	struct transfer *t = arg;
+
+	if (t->d->peer_check && t->d->peer_check(&to->addr, &t->refusal) < 0)
+		return CURL_SOCKET_BAD;
+	return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
 static void options_set(struct transfer *t)
@@ -108,6 +118,7 @@ static int perform(struct transfer *t, const char *url, const struct registry_pr
 	int code;
 
 	t->discarded = 0;
+	t->refusal = ERR_INIT;
 	headers_set(t, &origin);
 	(void)curl_easy_setopt(t->easy, CURLOPT_URL, url);
 	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
@@ -116,6 +127,8 @@ static int perform(struct transfer *t, const char *url, const struct registry_pr
 		return t->rc;
 	if (rc == CURLE_ABORTED_BY_CALLBACK)
 		return cancel_check(t->cancel, t->e);
+	if (rc == CURLE_COULDNT_CONNECT && t->refusal.code)
+		return err_set(t->e, t->refusal.code, "%s", err_text(&t->refusal));
 	code = err_set(t->e, rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET, "%s",
 		       proxy_safe_message(t->why, curl_easy_strerror(rc)));
 	return rc == CURLE_PEER_FAILED_VERIFICATION ? ca_store_explain(&t->store, code, t->e)
@@ -168,6 +181,8 @@ int registry_download(struct registry *r, const struct download *d, struct cance
 		abort();
 	registry_settings_get(r, &settings);
 	options_set(&t);
+	(void)curl_easy_setopt(t.easy, CURLOPT_OPENSOCKETFUNCTION, on_socket);
+	(void)curl_easy_setopt(t.easy, CURLOPT_OPENSOCKETDATA, &t);
 	rc = follow(&t, &settings.proxies);
 	if (rc == 0)
 		result_fill(&t, ret);

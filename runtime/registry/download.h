@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include <sys/socket.h>
+
 #include "base/http/http_fetch.h"
 #include "runtime/registry/registry.h"
 
@@ -17,6 +19,8 @@ struct download {
 	void *arg;
 	/* The whole header, or NULL. It follows no redirect to another host or to plain HTTP. */
 	const char *authorization;
+	/* Called before each connection, also to a proxy; an error prevents it. May be NULL. */
+	int (*peer_check)(const struct sockaddr *to, struct err *e);
 };
 
 struct download_result {

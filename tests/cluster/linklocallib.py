@@ -12,24 +12,26 @@ DNS_AND_TIME = (53, UDP), (53, TCP), (123, UDP)
 OTHERS = (80, TCP), (80, UDP), (123, TCP)
 
 
-def serve(servers, stop):
+def serve(servers, stop, clients):
     while stop not in (ready := select.select([*servers, stop], [], [])[0]):
         for server in ready:
             with contextlib.suppress(OSError):
                 if server.type == UDP:
                     server.sendto(b"mock\n", server.recvfrom(100)[1])
                 else:
-                    with server.accept()[0] as client:
+                    client, address = server.accept()
+                    clients.append(address)
+                    with client:
                         client.sendall(b"mock\n")
 
 
 @contextlib.contextmanager
 def mock_servers(swarm, where="hub"):
-    """Answers "mock" on all ports above, in the namespace of the hub or of a node."""
+    """Answers "mock" on all ports above, in the namespace of the hub or of a node. Yields its TCP clients."""
     with contextlib.ExitStack() as stack:
         run(host(swarm, where), "ip", "address", "add", f"{MOCK}/32", "dev", "lo")
         stack.callback(run, host(swarm, where), "ip", "address", "del", f"{MOCK}/32", "dev", "lo")
-        servers = []
+        servers, clients = [], []
         for port, kind in *DNS_AND_TIME, *OTHERS:
             servers.append(server := stack.enter_context(socket_in(host(swarm, where), kind)))
             server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -37,11 +39,11 @@ def mock_servers(swarm, where="hub"):
             if kind == TCP:
                 server.listen(128)
         stop, stopper = map(stack.enter_context, socket.socketpair())
-        thread = threading.Thread(target=serve, args=(servers, stop))
+        thread = threading.Thread(target=serve, args=(servers, stop, clients))
         thread.start()
         stack.callback(thread.join)
         stack.callback(stopper.close)
-        yield
+        yield clients
 
 
 # timing: one attempt of a poll, or a connection that is expected to be dropped

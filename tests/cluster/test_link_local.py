@@ -1,8 +1,11 @@
 """Containers, tasks and build steps reach link-local addresses only for DNS and time, unless they are allowed to."""
 
 import concurrent.futures
+import functools
+import http.server
 import json
 import shutil
+import subprocess
 import threading
 from pathlib import Path
 
@@ -12,27 +15,64 @@ from linklocallib import DNS_AND_TIME, MOCK, OTHERS, answers, mock_servers
 from recoverylib import running, shoal, succeed
 from swarmlib import BIN, IMAGE
 from tokenlib import LISTEN, Client, token
-from trafficlib import host, inside, run
+from trafficlib import HUB, TCP, host, inside, run, socket_in
 from waiting import wait_for
 
 slow = pytest.mark.slow
 LABEL, STACK = "shoal.allow-link-local", "com.docker.stack.namespace"
 RELEASE = "1d3b3e51"
 FETCH = f"nc -w 2 {MOCK} 80 </dev/null"
+NO_PROXY = f"--no-proxy={HUB},{MOCK},::ffff:{MOCK}"
 PATIENT = 30  # seconds for a connection that must succeed
 
 
 @pytest.fixture(scope="module", name="swarm")
 def fixture_swarm(make_shared_cluster):
-    cluster = make_shared_cluster(1, 0, LISTEN, "--tls-swarm")
+    cluster = make_shared_cluster(1, 0, LISTEN, "--tls-swarm", NO_PROXY)
     succeed(cluster, "m1", "network", "create", "--driver=overlay", "net")
     return cluster
 
 
 @pytest.fixture(name="mock")
 def fixture_mock(swarm):
-    with mock_servers(swarm):
-        yield
+    with mock_servers(swarm) as clients:
+        yield clients
+
+
+class Redirector(http.server.SimpleHTTPRequestHandler):
+    """Serves a directory, and redirects the paths below /moved to the mock."""
+
+    def do_GET(self):
+        if not self.path.startswith("/moved"):
+            return super().do_GET()
+        self.send_response(302)
+        self.send_header("Location", f"http://{MOCK}{self.path}")
+        return self.end_headers()
+
+
+@pytest.fixture(name="web")
+def fixture_web(swarm, tmp_path):
+    """Serves the repository r.git, whose submodule is at the mock's address, in the hub. Yields the server's URL."""
+    def git(*args):
+        subprocess.run(["git", "-C", tmp_path / "r", "-c", "user.name=a", "-c", "user.email=a@a.test", *args], check=True)
+
+    (tmp_path / "r").mkdir()
+    (tmp_path / "r/.gitmodules").write_text(f'[submodule "lib"]\npath = lib\nurl = http://{MOCK}/lib.git\n')
+    git("init", "-q")
+    git("update-index", "--add", "--cacheinfo", f"160000,{'1' * 40},lib", ".gitmodules")
+    git("commit", "-qm", "A commit")
+    git("update-server-info")
+    (tmp_path / "r/.git").rename(tmp_path / "r.git")
+    server = http.server.HTTPServer((HUB, 0), functools.partial(Redirector, directory=tmp_path), bind_and_activate=False)
+    server.socket.close()
+    with socket_in(host(swarm, "hub"), TCP) as server.socket:
+        server.socket.bind((HUB, 0))
+        server.socket.listen()
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield f"http://{HUB}:{server.socket.getsockname()[1]}"
+        server.shutdown()
+        thread.join()
 
 
 def container(swarm, name, *flags, image=IMAGE):
@@ -118,6 +158,32 @@ def test_a_build_step_and_an_image_get_no_access(swarm, tmp_path):
     refused = shoal(swarm, "m1", "create", f"--label={LABEL}=maybe", IMAGE)
     assert refused.returncode and "use true or false" in refused.stdout
     assert "no effect" not in succeed(swarm, "m1", "create", f"--label={LABEL}=true", IMAGE)
+
+
+def build_from(swarm, directory, source, *flags):
+    (directory / "Dockerfile").write_text(f"FROM scratch\nADD {source} /got\n")
+    return shoal(swarm, "m1", "build", "--no-cache", *flags, str(directory)).stdout
+
+
+@pytest.mark.parametrize("source", [
+    "http://{mock}/file", "http://[::ffff:{mock}]/file", "{web}/moved/file", "http://{mock}/r.git", "git://{mock}:80/r.git",
+    "ssh://git@{mock}:80/r.git", "{web}/moved/r.git", "{web}/r.git"])
+def test_a_source_of_a_build_needs_the_host_network(swarm, mock, web, tmp_path, source):
+    if source.startswith("ssh") and not shutil.which("ssh"):
+        pytest.skip("ssh is not installed")
+    source = source.format(mock=MOCK, web=web)
+    output = build_from(swarm, tmp_path, source)
+    assert not mock and f"{MOCK} is a link-local address" in output, output
+    output = build_from(swarm, tmp_path, source, "--network=host")
+    assert mock, output
+
+
+@slow
+def test_a_daemon_that_denies_the_host_network_keeps_sources_closed(make_cluster, tmp_path):
+    swarm = make_cluster(1, 0, "--build-deny=network.host", NO_PROXY)
+    with mock_servers(swarm) as clients:
+        output = build_from(swarm, tmp_path, f"http://{MOCK}/file", "--network=host")
+        assert not clients and "is a link-local address" in output, output
 
 
 @slow

@@ -19,8 +19,12 @@ static struct cancel cancel;
 static struct build_progress progress;
 static struct build_host host;
 static struct build_client client;
-static const struct build_job job = {
-	.client = &client, .host = &host, .progress = &progress, .cancel = &cancel};
+static struct build_request request;
+static const struct build_job job = {.request = &request,
+				     .client = &client,
+				     .host = &host,
+				     .progress = &progress,
+				     .cancel = &cancel};
 
 static bool echo_late; /* the agent responds only after the last request */
 
