@@ -9,6 +9,7 @@
 
 #include "cli/image/image_name.h"
 #include "cli/migrate/migrate.h"
+#include "model/value/labels.h"
 
 #define NODE_LABELS "node.labels."
 
@@ -265,6 +266,12 @@ int check_services(struct migration *m, struct err *e)
 			continue;
 		ports_check(m, v);
 		check_firewall(m, v);
+		if (!doc_label(v->spec, LINK_LOCAL_LABEL))
+			report_differs(m,
+				       "service %s gets the label " LINK_LOCAL_LABEL
+				       "=true; add it to the stack file if it uses a cloud's "
+				       "metadata service",
+				       v->name);
 		if (image_check(m, v, e) < 0)
 			return e->code;
 		/* A plan stops at its first error, so each service gets one of its own. */

@@ -2,7 +2,7 @@
  * Translating a service's spec from Docker to Shoal.
  *
  * The spec changes only where it refers to IDs, where the user has asked for it, and where it would
- * otherwise rerun a job or start a task away from its data.
+ * otherwise rerun a job, start a task away from its data, or lose its link-local access.
  */
 #include <string.h>
 #include <strings.h>
@@ -246,5 +246,7 @@ json_t *spec_translate(const struct migration *m, const struct move *v)
 	references_translate(spec, "Config", m->shoal.configs);
 	ports_translate(spec, v->service);
 	placement_translate(m, v, spec);
+	if (!doc_label(spec, LINK_LOCAL_LABEL))
+		doc_label_put(spec, LINK_LOCAL_LABEL, "true");
 	return spec;
 }

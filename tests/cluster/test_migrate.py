@@ -142,6 +142,15 @@ def test_a_stack_moves_and_returns(swarms):
     assert written.exists()
 
 
+def test_a_moved_service_keeps_link_local_access_unless_it_has_the_label(swarms):
+    label = "shoal.allow-link-local"
+    swarms.service("cloud", "open")
+    swarms.service("cloud", "closed", Labels={"com.docker.stack.namespace": "cloud", label: "false"})
+    assert re.findall(rf"service (\w+) gets the label {label}=true", swarms.migrate("cloud")) == ["cloud_open"]
+    assert {name: spec["Labels"][label] for name, spec in specs(swarms.new, "cloud").items()} == {
+        "cloud_open": "true", "cloud_closed": "false"}
+
+
 def test_everything_that_is_refused_is_listed(swarms):
     old, new = swarms.old, swarms.new
     socket = old.base / "docker.sock"
