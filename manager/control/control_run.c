@@ -378,6 +378,7 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 		/* The token does not ask for link-local access; the job inherits it below. */
 		strmap_set(&job->spec.labels, LINK_LOCAL_LABEL, "false");
 		rc = policy_service_check(c->token, c->view, &job->spec, e);
+		strmap_remove(&job->spec.labels, LINK_LOCAL_LABEL); /* false needs upgraded nodes */
 	}
 	run_link_local_copy(job, origin);
 	if (rc == 0)

@@ -17,6 +17,13 @@
 
 #define OLD_NODES_NAMED 5
 #define NEW_ROUTES "a route with a name or with TLS to its tasks"
+#define LINK_LOCAL_CLOSED "the label " LINK_LOCAL_LABEL "=false"
+
+/* The label's row has no level, because older nodes do what `true` asks for. */
+static bool link_local_is_closed(const struct service_spec *spec)
+{
+	return label_is(&spec->labels, LINK_LOCAL_LABEL, "false");
+}
 
 void feature_use_add(struct feature_use *u, bool used, uint32_t level, const char *what)
 {
@@ -60,6 +67,8 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 			"a label of backups or standby copies without " STICKY_LABEL
 			"=true and a schedule or an interval");
 	feature_use_add(u, route_targets_are_new(&spec->labels), FEATURE_NAMED_ROUTES, NEW_ROUTES);
+	feature_use_add(u, u->of_nodes && link_local_is_closed(spec), FEATURE_SAFE_ACCESS,
+			LINK_LOCAL_CLOSED);
 	feature_use_add(u, true, addresses,
 			addresses == FEATURE_PUBLISH_ON ? PUBLISH_MIXED_FEATURE
 							: "a port in the label " PUBLISH_ON_LABEL);
@@ -119,6 +128,9 @@ int nodes_labels_check(const struct store *view, const char *service,
 	if (publish_on_level(&spec->labels) == FEATURE_PUBLISH_ON &&
 	    !(old && publish_on_level(&old->spec.labels) == FEATURE_PUBLISH_ON) &&
 	    nodes_level_check(view, FEATURE_PUBLISH_ON, PUBLISH_MIXED_FEATURE, e) < 0)
+		return -EINVAL;
+	if (link_local_is_closed(spec) && !(old && link_local_is_closed(&old->spec)) &&
+	    nodes_level_check(view, FEATURE_SAFE_ACCESS, LINK_LOCAL_CLOSED, e) < 0)
 		return -EINVAL;
 	LIST_EACH (entry, &spec->labels) {
 		const struct label *l = label_find(entry->key);

@@ -282,3 +282,32 @@ def test_the_upgrade_keeps_access_until_it_is_turned_off(make_cluster, tmp_path,
         assert "KeepsLinkLocalAccess" not in swarm.get("m1", "/services/shop_web")
         for task in tasks():
             wait_closed(task)
+
+
+def old_swarm(make_cluster, tmp_path, *upgraded):
+    """Returns a swarm in which 0.4.0 has created the service shop_web, after the upgrade of these nodes."""
+    programs = tmp_path / "bin"
+    shutil.copytree(outside.release_programs(RELEASE), programs)
+    swarm = make_cluster(1, 1, LISTEN, "--tls-swarm", shoald=programs / "shoald")
+    service(swarm, "shop_web", f"--label={STACK}=shop", "--constraint=node.role==manager")
+    shutil.rmtree(programs)
+    shutil.copytree(BIN, programs)
+    for node in upgraded:
+        swarm.tool("stop", node)
+        swarm.tool("start", node)
+        swarm.leader()
+    return swarm
+
+
+@slow
+@pytest.mark.peers
+def test_access_cannot_be_turned_off_while_a_node_filters_nothing(make_cluster, tmp_path):
+    swarm = old_swarm(make_cluster, tmp_path, "m1")
+    update(swarm, "shop_web", "--allow-link-local")
+    refused = shoal(swarm, "m1", "service", "update", "-d", "--allow-link-local=false", "shop_web")
+    assert refused.returncode and f"{LABEL}=false requires a newer version of Shoal on 1 node" in refused.stdout
+    service(swarm, "team_app", f"--label={STACK}=team")
+    client = Client(swarm, token(swarm, "team", "deploy", Stacks=["team"], Grants=["exec"]))
+    client.wait_status("m1", 200)
+    job = client.ask("m1", "POST", "/services/team_app/run", {})
+    assert job.status == 201, job.body
