@@ -395,9 +395,11 @@ static int service_change(struct control *c, const struct service *old, struct s
 		rc = control_canary_update(c, old, s, e);
 	if (rc < 0)
 		return rc;
-	/* Access from before the label existed does not return when the label is removed. */
+	/* Only a rollback of the label `true` restores access from before the label existed. */
 	s->link_local_by_label |=
-		!service_link_local_is_allowed(old) || !service_link_local_is_allowed(s);
+		!service_link_local_is_allowed(old) || !service_link_local_is_allowed(s) ||
+		(!r->rollback && !c->restored && !service_link_local_is_kept(old) &&
+		 service_link_local_is_kept(s));
 	if (c->restored)
 		service_gate_open(s);
 	if (s->deployment && s->update.number != old->update.number)

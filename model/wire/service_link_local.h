@@ -2,8 +2,8 @@
  * Decides whether a service's tasks may connect to link-local addresses.
  *
  * The labels decide for a service with `link_local_by_label`. Release 0.4.0 filtered nothing and
- * did not set that field, so its services keep their access until the label is set to false. The
- * field is not part of the specification, so deployments and rollbacks leave it alone.
+ * did not set that field, so its services keep their access until an update sets the label to false
+ * or removes it. The field is not part of the specification, so rollbacks leave it alone.
  */
 #pragma once
 

@@ -311,3 +311,19 @@ def test_access_cannot_be_turned_off_while_a_node_filters_nothing(make_cluster, 
     client.wait_status("m1", 200)
     job = client.ask("m1", "POST", "/services/team_app/run", {})
     assert job.status == 201, job.body
+
+
+@slow
+@pytest.mark.peers
+def test_removing_the_label_ends_kept_access_but_a_rollback_does_not(make_cluster, tmp_path):
+    swarm = old_swarm(make_cluster, tmp_path, "w1", "m1")
+    update(swarm, "shop_web", "--allow-link-local")
+    succeed(swarm, "m1", "service", "rollback", "-d", "shop_web")
+    assert swarm.get("m1", "/services/shop_web")["KeepsLinkLocalAccess"]
+    task = inside(swarm.wait_running("m1", "shop_web", 1)[0])
+    with mock_servers(swarm):
+        update(swarm, "shop_web", "--allow-link-local")
+        assert is_open(task)
+        update(swarm, "shop_web", f"--label-rm={LABEL}")
+        assert "KeepsLinkLocalAccess" not in swarm.get("m1", "/services/shop_web")
+        wait_closed(task)
