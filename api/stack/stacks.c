@@ -22,6 +22,8 @@
 #include "model/swarm/failure.h"
 #include "model/swarm/grant.h"
 #include "model/value/identity.h"
+#include "model/value/labels.h"
+#include "model/wire/service_link_local.h"
 #include "model/wire/spec_diff.h"
 
 static const enum object_kind member_kinds[] = {KIND_NETWORK, KIND_SECRET, KIND_CONFIG,
@@ -263,6 +265,9 @@ static void source_generate(const struct api_req *r, const struct store *store,
 		stack_service_declared(store, s, &declared);
 		spec = s->spec; /* shallow copy */
 		spec.mode = declared.mode;
+		if (service_link_local_is_kept(s))
+			strmap_set(&declared.labels, LINK_LOCAL_LABEL, "true");
+		spec.labels = declared.labels;
 		stack_generator_add(&g, &spec);
 		table_done(&service_spec_table, &declared);
 	}

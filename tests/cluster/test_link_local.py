@@ -327,3 +327,12 @@ def test_removing_the_label_ends_kept_access_but_a_rollback_does_not(make_cluste
         update(swarm, "shop_web", f"--label-rm={LABEL}")
         assert "KeepsLinkLocalAccess" not in swarm.get("m1", "/services/shop_web")
         wait_closed(task)
+
+
+@slow
+@pytest.mark.peers
+def test_a_generated_stack_file_has_the_label_for_kept_access(make_cluster, tmp_path):
+    swarm = old_swarm(make_cluster, tmp_path, "w1", "m1")
+    service(swarm, "shop_new", f"--label={STACK}=shop")
+    exported = succeed(swarm, "m1", "stack", "export", "shop")
+    assert exported.count(LABEL) == 1 and f'{LABEL}: "true"' in exported.partition("web:")[2], exported
