@@ -160,6 +160,18 @@ def test_a_build_step_and_an_image_get_no_access(swarm, tmp_path):
     assert "no effect" not in succeed(swarm, "m1", "create", f"--label={LABEL}=true", IMAGE)
 
 
+def test_a_trace_names_the_filter_and_the_label(swarm):
+    def trace(port):
+        return shoal(swarm, "m1", "network", "trace", "--from=traced", f"{MOCK}:{port}").stdout
+
+    service(swarm, "traced", "--network=net")
+    for port in "80", "123":
+        assert "the link-local filter drops it" in (output := trace(port)) and f"{LABEL}=true" in output, output
+    assert not any("FAILED" in trace(port) for port in ("53", "53/udp", "123/udp"))
+    update(swarm, "traced", "--allow-link-local")
+    wait_for("the trace finds no filter", lambda: "FAILED" not in trace("80"))
+
+
 def build_from(swarm, directory, source, *flags):
     (directory / "Dockerfile").write_text(f"FROM scratch\nADD {source} /got\n")
     return shoal(swarm, "m1", "build", "--no-cache", *flags, str(directory)).stdout

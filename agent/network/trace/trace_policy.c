@@ -10,6 +10,9 @@
 #include "model/value/labels.h"
 #include "model/wire/session.h"
 
+#define DNS_PORT 53
+#define NTP_PORT 123
+
 static bool rule_has_path_port(const struct netpolicy_rule *r, const struct path *p, uint16_t port)
 {
 	return !port || netpolicy_rule_has_port(r, net_port_protocol_name(p->port.protocol), port);
@@ -88,6 +91,18 @@ bool path_policy_allows(struct path *p, const struct engine_network_live *net,
 	return direction_allows(p, net, NETPOLICY_FROM, task, client) && leaves;
 }
 
+/* Returns whether the rules of net/bridge/link_local.c drop a client that is not exempt. */
+static bool link_local_is_filtered(const struct trace_target *to)
+{
+	const char *protocol = port_protocol_name(to->protocol);
+	bool udp = strcmp(protocol, "udp") == 0;
+
+	if (to->ip.family != AF_INET || !net_ip_is_link_local(&to->ip))
+		return false;
+	return !(to->port == DNS_PORT && (udp || strcmp(protocol, "tcp") == 0)) &&
+	       !(to->port == NTP_PORT && udp);
+}
+
 void trace_policy_outside(struct trace *t, const struct container *client)
 {
 	const char *list = netpolicy_text(client->policy, NETPOLICY_TO);
@@ -107,6 +122,12 @@ void trace_policy_outside(struct trace *t, const struct container *client)
 		trace_finding_add(way, "policy", TRACE_FAILED, ALLOW_TO_LABEL "=%.200s drops it",
 				  list);
 		trace_advise(way, "add %s to that label", to->name);
+	} else if (client->link_local_closed && link_local_is_filtered(to)) {
+		trace_finding_add(way, "policy", TRACE_FAILED,
+				  "the link-local filter drops it, because only DNS and NTP pass "
+				  "without a label");
+		trace_advise(way, "give the %s the label " LINK_LOCAL_LABEL "=true",
+			     client->task ? "service" : "container");
 	} else {
 		trace_finding_add(way, "probe", TRACE_UNCHECKED,
 				  "the path, because only addresses in the swarm are probed");
