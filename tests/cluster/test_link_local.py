@@ -302,12 +302,15 @@ def old_swarm(make_cluster, tmp_path, *upgraded):
     shutil.copytree(outside.release_programs(RELEASE), programs)
     swarm = make_cluster(1, 1, LISTEN, "--tls-swarm", shoald=programs / "shoald")
     service(swarm, "shop_web", f"--label={STACK}=shop", "--constraint=node.role==manager")
+    before = swarm.get("m1", "/nodes/m1")["Description"]["Engine"]["EngineVersion"]
     shutil.rmtree(programs)
     shutil.copytree(BIN, programs)
     for node in upgraded:
         swarm.tool("stop", node)
         swarm.tool("start", node)
         swarm.leader()
+    wait_for("the upgraded nodes have reported their version", lambda: all(
+        swarm.get("m1", f"/nodes/{node}")["Description"]["Engine"]["EngineVersion"] != before for node in upgraded))
     return swarm
 
 
