@@ -22,6 +22,7 @@
 #include "base/str.h"
 #include "base/text/base64.h"
 #include "builder/source/link_local.h"
+#include "runtime/container/seccomp/seccomp_connect.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/registry/policy/proxy.h"
 
@@ -251,7 +252,7 @@ struct process {
 	bool returned;      /* `line` has ended in a carriage return */
 	struct buf failure; /* the first line that reports one */
 	bool host_key_refused;
-	int listener;       /* see link_local.h; -1 if its connections are not checked */
+	int listener;       /* see seccomp_connect.h; -1 if its connections are not checked */
 	struct err refusal; /* of a connection */
 };
 
@@ -294,7 +295,7 @@ static int process_spawn(struct process *p, const char *dir, const char *const *
 			   .flags = SPAWN_SET_GROUP,
 			   .group = p->guard};
 	p->pid = source_link_local_is_allowed(p->g->job) ? spawn_start(&s, NULL)
-							 : source_spawn_filtered(&s, &p->listener);
+							 : seccomp_connect_spawn(&s, &p->listener);
 	return MIN_OF(p->pid, 0);
 }
 
@@ -372,7 +373,7 @@ static int process_read(struct process *p, struct err *e)
 			return err_set(e, -ETIMEDOUT, "git made no progress for %d seconds",
 				       p->g->stall_s);
 		if (polled[2].revents & POLLIN)
-			source_connect_check(p->listener, &p->refusal);
+			seccomp_connect_decide(p->listener, source_peer_check, &p->refusal);
 		for (int i = 0; ready > 0 && i < 2; i++) {
 			char data[LINE_MAX_BYTES];
 			ssize_t n;
