@@ -222,8 +222,15 @@ def test_pools_and_hosts_with_both_families(make_cluster):
             swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377", "DefaultAddrPool": bad})
     swarm.inside("m1", "docker", "swarm", "init", "--listen-addr", "[::]:2377",
                  *(f"--default-addr-pool={p}" for p in pools))
-    join(swarm, "w1", "worker", "--data-path-addr", HOSTS["w1"])
+    with pytest.raises(AssertionError, match="gets no tasks .* another IP family than 10.200.0.1"):
+        join(swarm, "w1", "worker", "--data-path-addr", HOSTS["w1"])
     join(swarm, "w2", "worker")
+    # An earlier release has accepted such a node.
+    swarm.tool("stop", "w1")
+    (state,) = (swarm.dir / "w1").glob("*/swarm/node.json")
+    state.write_text(state.read_text().replace("TunnelsUntested", "Ignored"))
+    swarm.tool("start", "w1")
+    wait_for("w1 takes tasks", lambda: not swarm.get("m1", "/nodes/w1")["Description"].get("TunnelsUntested"))
     status = swarm.get("m1", "/nodes/w1")["Status"]
     assert status["Addr"] == "10.200.1.1" and "--data-path-addr of the same IP family" in status["Message"]
     assert not swarm.get("m1", "/nodes/w2")["Status"].get("Message")

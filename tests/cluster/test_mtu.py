@@ -45,6 +45,7 @@ def test_a_node_that_starts_before_its_data_path_keeps_its_mtu(make_cluster):
     address = route_through_hub(swarm, "m1", "10.201.0")
     route_through_hub(swarm, "w1", "10.202.0")
     sh(swarm, "w1", "ip link add vpn mtu 1420 up type veth; ip addr add 10.203.0.1/24 dev vpn")
+    sh(swarm, "hub", "ip route add 10.203.0.0/24 via 10.202.0.1")
     found(swarm, address)
     join(swarm, "w1", address, DataPathAddr="10.203.0.1")
     path = f"/nodes/{swarm.node_id('w1')}"

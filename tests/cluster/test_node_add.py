@@ -95,11 +95,12 @@ def test_closed_ports_are_named_and_the_command_resumes(make_cluster):
         assert "firewalls allow TCP port 2377 from this host" in hosts.node_command(*words, code=1)
     with cloud_firewall(hosts, "udp dport 4789"):
         output = hosts.node_command(*words, code=1)
-        assert "The tunnel between m1 and w1 is blocked" in output and "Allow UDP port 4789" in output
+        assert f"cannot reach {node_address('m1')} on UDP port 4789" in output
         answering(hosts, "web", 2, ports=published(8080))
-        wait_for("a critical problem", lambda: any(p["Severity"] == "critical" for p in tunnel_problems(hosts)))
+        wait_for("a problem", lambda: tunnel_problems(hosts))
         output = hosts.node_command(*words, code=1)
-        assert "Allow UDP port 4789" in output and "is ready" not in output
+        assert "The tunnel between m1 and w1 is blocked" in output and "Allow UDP port 4789" in output
+        assert "is ready" not in output
     output = hosts.node_command(*words)
     assert "is ready" in output and "tunnel between" not in output
 

@@ -259,7 +259,7 @@ def test_a_container_uses_a_name_server_that_the_host_learns_later(site):
 @slow
 def test_a_long_shutdown_lets_the_managers_replace_only_tasks_without_a_volume(site):
     manager, worker = site.server(), site.server()
-    manager.sh(f"shoal swarm init --advertise-addr {manager.address}")
+    manager.sh(f"shoal swarm init --encrypt=false --advertise-addr {manager.address}")
     worker.sh(f"shoal swarm join --token {manager.sh('shoal swarm join-token -q worker')} {manager.address}:2377")
     manager.sh("shoal node update --availability pause s1")
     # Both write their events to a directory of the host, which is no data.

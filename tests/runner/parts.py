@@ -202,7 +202,7 @@ def part_vm(plan):
 
 def part_vm_encryption(plan):
     """a new swarm's encryption, in two virtual machines"""
-    plan.pytest("vm:encryption", "tests/vm", (plan.programs(),), "encryption", rank=RANK_VM, load=COMPUTES + WAITS,
+    plan.pytest("vm:encryption", "tests/vm", (plan.programs(),), "encryption", rank=RANK_LAST, load=EXCLUSIVE,
                 all_slow=True)
 
 
