@@ -44,7 +44,8 @@ void sched_needs_init(struct sched_needs *ret, const struct scheduler *s,
 	const struct resource_needs *r = g->spec->resources;
 	const struct placement *p = g->spec->placement;
 
-	*ret = (struct sched_needs){.g = g, .userns = task_wants_userns(g->spec)};
+	*ret = (struct sched_needs){
+		.g = g, .userns = task_wants_userns(g->spec), .has_peers = s->n_known > 1};
 	if (g->rules.n)
 		affinity_init(ret, s);
 	if (r && r->reservations) {
@@ -247,7 +248,7 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_READY;
 	if (node->n->description.disk_unwritable)
 		return FILTER_DISK;
-	if (encryption_is_failing(node->n->description.encryption))
+	if (needs->has_peers && encryption_is_failing(node->n->description.encryption))
 		return FILTER_ENCRYPTION;
 	if (node->n->description.tunnels_untested)
 		return FILTER_TUNNELS;

@@ -109,6 +109,7 @@ struct sched_needs {
 	uint32_t max_replicas; /* per node; 0 means no limit */
 	bool has_ports;
 	bool userns;
+	bool has_peers;                 /* the swarm has more than one node */
 	bool nothing_fits;              /* the constraints or task rights cannot be parsed */
 	const struct generics *generic; /* may be NULL */
 	struct task_rights rights;

@@ -20,9 +20,9 @@ void node_encryption_problems(const struct store *s, const struct node *n,
 	if (!c || n->status.state == NODE_DOWN)
 		return;
 	if (c->encrypted && status->error) {
-		d.message = message =
-			xasprintf("It gets no tasks and exchanges no traffic with other nodes: %s.",
-				  status->error);
+		d.message = message = xasprintf(
+			"Its overlay networks do not work, and tasks go to other nodes: %s.",
+			status->error);
 		d.advice = "Fix this on the node, remove the node, or run `shoal swarm update "
 			   "--encrypt=false`.";
 		problem_report(sink, &d, "Node %s cannot encrypt", problem_node_name(s, n).text);

@@ -57,7 +57,8 @@ void session_keys_described(struct session *s, const struct tunnel_end *end)
 
 	if (epoch <= s->keys_confirmed)
 		s->due |= DUE_KEYS;
-	if (epoch && !s->keys_confirmed) /* only a round makes it respond to encrypted tests */
+	/* It has got its first keys, and only a round makes it respond to encrypted tests. */
+	if (epoch && !s->keys_confirmed && session_is_open(s))
 		session_usage_hurry(s);
 	s->keys_confirmed = epoch;
 }

@@ -55,6 +55,8 @@ static void target_add(const struct session *s, const struct node *n, bool faile
 
 	if (n && s->tunnels.untested)
 		kinds = join_kinds(manager_store(m), n, r, accepts_cut_off);
+	else if (n && n->description.tunnels_untested) /* it would make this node look cut off */
+		kinds = 0;
 	if (!n || !kinds || strcmp(n->o.id, s->node) == 0)
 		return;
 	LIST_EACH (known, &ret->list)
@@ -101,6 +103,7 @@ void session_tunnel_targets(struct session *s, struct buf *ret)
 	const struct node *self = store_node(store, s->node);
 	const struct tunnel_report *own = usage_tunnels(usage, self);
 	struct tunnel_targets targets = {.changed = true,
+					 .joining = s->tunnels.untested,
 					 .unwatched = store_count(store, KIND_NODE) >
 							      LIMIT_TUNNEL_PEERS + 1 &&
 						      usage_has_overlay_traffic(usage)};
@@ -109,7 +112,7 @@ void session_tunnel_targets(struct session *s, struct buf *ret)
 
 	tunnel_sources_of(self, &targets.sources);
 	for (size_t i = 0; own && i < own->failed.n; i++)
-		target_add(s, store_node(store, own->failed.v[i].node), true, true, &targets);
+		target_add(s, store_node(store, own->failed.v[i].node), true, false, &targets);
 	last = targets_walk(s, store, false, &targets);
 	if (s->tunnels.untested && !targets.list.n)
 		last = targets_walk(s, store, true, &targets);

@@ -143,10 +143,9 @@ TABLE_DEFINE(tunnel_target, tunnel_target_fields, TABLE_REST(tunnel_target));
 
 #define T struct tunnel_targets
 static const struct field tunnel_targets_fields[] = {
-	FIELD_BOOL(T, 1, changed, NULL, 0),
-	FIELD_LIST(T, 2, list, NULL, 0, tunnel_target),
-	FIELD_STRS(T, 3, sources, NULL, 0),
-	FIELD_BOOL(T, 4, unwatched, NULL, 0),
+	FIELD_BOOL(T, 1, changed, NULL, 0), FIELD_LIST(T, 2, list, NULL, 0, tunnel_target),
+	FIELD_STRS(T, 3, sources, NULL, 0), FIELD_BOOL(T, 4, unwatched, NULL, 0),
+	FIELD_BOOL(T, 5, joining, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_targets, tunnel_targets_fields, TABLE_REST(tunnel_targets));

@@ -114,6 +114,7 @@ struct tunnel_targets {
 	LIST_OF(struct tunnel_target) list; /* at most LIMIT_TUNNEL_PEERS, and the failed ones */
 	struct strs sources;                /* of the agent's own node */
 	bool unwatched; /* the swarm has traffic, and is too large for a round to test all nodes */
+	bool joining;   /* the node has yet to pass its first test */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_targets_table;

@@ -121,13 +121,16 @@ def test_a_host_without_a_cipher_is_refused(make_cluster):
     # The manager has passed the check, but its tunnel fails.
     assert NO_CIPHER in wait_for("the problem", lambda: problem(swarm, "encryption-failing"))["Message"]
     assert "m1 cannot encrypt" in refusal(swarm, "m1", "swarm", "update", "--encrypt")
+    swarm.wait_running("m1", swarm.service("m1", "alone", 1), 1)
+    pretend_ciphers(swarm, "w1")
+    join_pretending(swarm, "w1")
     service = swarm.service("m1", "waits", 1)
-    wait_for("the task says why", lambda: any("encryption not working on 1 node" in t["Status"].get("Err", "")
+    wait_for("the task says why", lambda: any("encryption not working on 2 nodes" in t["Status"].get("Err", "")
                                               for t in swarm.tasks("m1", service, running=False)))
     succeed(swarm, "m1", "swarm", "update", "--encrypt=false")
     swarm.wait_running("m1", service, 1)
     assert not problem(swarm, "encryption-failing")
-    join(swarm, "w1", "m1")
+    swarm.wait_running("m1", swarm.service("m1", "everywhere", {"Global": {}}), 2, 60)
 
 
 @pytest.mark.slow

@@ -68,6 +68,17 @@ def test_a_stopped_daemon_on_another_node_does_not_fail_a_join(make_cluster):
 
 
 @pytest.mark.slow
+def test_failed_joins_do_not_count_against_the_other_nodes(make_cluster, monkeypatch):
+    monkeypatch.setenv("SHOAL_TEST_TIMERS", "usage=250ms")
+    swarm = make_cluster(1, 2, formed=False)
+    found(swarm, M1)
+    with cloud_firewall(swarm, "udp dport 4789"):
+        for node in swarm.workers:
+            assert join(swarm, node).returncode == 1
+        assert_stays("m1 is not cut off", lambda: "CutOff" not in str(swarm.get("m1", "/nodes")), 8)
+
+
+@pytest.mark.slow
 def test_a_node_that_is_cut_off_gets_only_the_tasks_that_no_other_can_take(make_cluster, monkeypatch):
     def cut_off():
         return [node["Description"]["Hostname"] for node in swarm.get("m1", "/nodes")

@@ -20,10 +20,7 @@ def fixture_pair(tmp_path_factory):
         yield pair
 
 
-def assert_tasks_talk(pair, near):
-    far = pair.task(pair.b, "app")
-    pair.b.listen(far.where, "udp", ECHO)
-    pair.wait("an echo", lambda: pair.a.ask(near.where, "udp", far.address, ECHO, MARK) == MARK)
+def assert_nothing_is_plain(pair):
     packets = pair.packets()
     assert any(port_of(packet) == WIREGUARD for packet in packets) and not any(map(is_plain, packets))
 
@@ -44,18 +41,29 @@ def test_a_join_names_the_closed_port_and_the_node_gets_no_task(pair):
 
 def test_after_the_repair_tasks_talk_and_nothing_is_plain(pair):
     pair.a.sh("nft delete table inet cloud")
-    assert_tasks_talk(pair, pair.task(pair.a, "app"))
+    near, far = (pair.task(host, "app") for host in pair.both)
+    pair.b.listen(far.where, "udp", ECHO)
+    pair.wait("an echo", lambda: pair.a.ask(near.where, "udp", far.address, ECHO, MARK) == MARK)
+    assert_nothing_is_plain(pair)
 
 
 def test_a_worker_that_reboots_without_a_manager_runs_its_task_and_reaches_the_other(pair):
+    def is_published():
+        return pair.b.ask(None, "udp", pair.b.address(4), 8080, MARK) == MARK
+
+    pair.service("echo", "back", f"--constraint node.hostname==a -p 8080:{ECHO}/udp")
+    pair.a.listen(pair.task(pair.a, "echo").where, "udp", ECHO)
+    pair.wait("the published port", is_published)
+    pair.wait("the tables are stored", lambda: not pair.b.sh("find /run/shoal -maxdepth 1 -name 'behind-*'"))
     assert pair.wait("the saved keys", lambda: pair.b.sh(f"stat -c %a {KEYS} || true")) == "600"
     pair.b.sh("sync")
-    near = pair.task(pair.a, "app")
     pair.a.kill()
     pair.b.reset()
     pair.b.configure()
     pair.b.start("boot-wait=1s")
-    assert_tasks_talk(pair, near)
+    pair.task(pair.b, "app")
+    pair.wait("the published port", is_published)
+    assert_nothing_is_plain(pair)
 
 
 def test_no_key_stays_on_the_disk_with_autolock_or_after_leaving(pair):

@@ -9,7 +9,8 @@
  * A cipher has one flow per pair, so the probing node's stateful firewall accepts the responses
  * even if it lacks the cipher's rule. WireGuard pairs therefore also exchange a *port probe*, which
  * goes to WireGuard's port from another one, outside the tunnel, and is a new flow in each
- * direction. ESP has no ports, so after the switch *keepalives* keep its flows from expiring.
+ * direction. ESP has no ports, and a joining node tests only flows that it begins itself. While the
+ * swarm encrypts, *keepalives* therefore keep those flows from expiring.
  */
 #include "agent/network/overlay/encryption_tester.h"
 
@@ -241,7 +242,7 @@ static void keepalives_end(struct net_op *op)
 	free(k->peers.v);
 }
 
-/* Sends a keepalive to each node with which this one uses ESP. */
+/* Sends a keepalive to each node with which this one uses ESP, or which joined before it. */
 static void keepalives_fire(uv_timer_t *timer)
 {
 	struct networks *nets = timer->data;
@@ -255,8 +256,8 @@ static void keepalives_fire(uv_timer_t *timer)
 	*k = (struct keepalives){.op = {.run = keepalives_run, .end = keepalives_end},
 				 .ip = nets->advertised_ip};
 	for (const struct tunnel_peer *p = own; (p = keyring_peer_after(ring, p)) && p != own;)
-		if (peer_uses(nets, p, NET_ESP) && net_ip_parse(p->end.addr, &ip) == 0 &&
-		    ip.family == k->ip.family)
+		if ((peer_uses(nets, p, NET_ESP) || p->joined < own->joined) && !p->down &&
+		    net_ip_parse(p->end.addr, &ip) == 0 && ip.family == k->ip.family)
 			*LIST_ADD(&k->peers) = ip;
 	if (k->peers.n)
 		net_op_start(nets, NULL, &TAKE_PTR(k)->op);

@@ -566,9 +566,10 @@ static void survey_start(struct tunnel_tester *t)
 	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
 		if (net->up)
 			strs_add(&s->overlays[overlay_is_encrypted(net)], net->pub.id);
-	/* A node whose overlays are all encrypted does not need the plain port. */
+	/* A node whose overlays are all encrypted needs the plain port only for its join. */
 	encrypted = s->overlays[TUNNEL_ENCRYPTED].n || nets->encrypts_all;
-	if (s->overlays[TUNNEL_PLAIN].n || !encrypted)
+	if (s->overlays[TUNNEL_PLAIN].n || !encrypted ||
+	    (t->targets.joining && !nets->encrypts_all))
 		s->channels[TUNNEL_PLAIN] =
 			(struct channel){.ip = nets->data_ip,
 					 .muted = tunnel_filter_diverts(nets),
