@@ -11,8 +11,6 @@
 #include "base/buf.h"
 #include "model/swarm/access.h"
 
-#define WITHHELD "(withheld)"
-
 /* Returns whether callers with the role get WITHHELD in place of the values. */
 static inline bool role_gets_no_values(enum access_role role)
 {

@@ -151,8 +151,9 @@ static void info_swarm(struct cli *c, const json_t *s)
 			(void)fprintf(c->out, "  Default Publish On: %s\n",
 				      view_text(s, "Cluster.Spec.ServiceDefaults.PublishOn"));
 		info_standby(c, view_at(s, "Cluster.Spec.Standby"));
-		if (json_is_true(view_at(s, "Cluster.Encrypted")))
-			(void)fprintf(c->out, "  Traffic Between Nodes: encrypted\n");
+		(void)fprintf(c->out, "  Traffic Between Nodes: %s\n",
+			      json_is_true(view_at(s, "Cluster.Encrypted")) ? "encrypted"
+									    : "not encrypted");
 		info_keys(c, view_at(s, "Cluster"));
 	}
 	(void)fprintf(c->out, "  Node Address: %s\n", view_text(s, "NodeAddr"));

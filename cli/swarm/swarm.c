@@ -259,12 +259,11 @@ static int init_encryption(struct cli *c, const struct flags *f, struct err *e)
 		return e->code;
 	if (json_is_true(view_at(swarm, "Encrypted")))
 		return encryption_set(c, true, e);
-	(void)fprintf(
-		c->out,
-		"Traffic between nodes is not encrypted, because this kernel has neither "
-		"WireGuard\n"
-		"nor ESP. Only nodes with private addresses can join. To encrypt, install the\n"
-		"wireguard module, and run `shoal swarm update --encrypt`.\n");
+	(void)fprintf(c->out,
+		      "Traffic between nodes is not encrypted, because this kernel has neither\n"
+		      "WireGuard nor ESP. Nodes can join only while all addresses are private.\n"
+		      "Install the wireguard module and run `shoal swarm update --encrypt`, or\n"
+		      "accept plain traffic with `--encrypt=false`.\n");
 	return 0;
 }
 

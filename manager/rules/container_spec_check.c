@@ -17,6 +17,7 @@
 #include "model/service/mount.h"
 #include "model/service/service_settings.h"
 #include "model/service/placeholder.h"
+#include "model/swarm/access.h"
 #include "model/value/seccomp_profile.h"
 
 static int container_missing(struct err *e, const char *what)
@@ -215,9 +216,19 @@ static int placeholders_check_all(const struct container_spec *s, struct err *e)
 {
 	size_t steps = LIMIT_PLACEHOLDER_STEPS;
 
-	STRS_EACH (variable, &s->env)
+	STRS_EACH (variable, &s->env) {
+		const int name = (int)strcspn(variable, "=");
+
+		if (strcmp(variable + name, "=" WITHHELD) == 0)
+			return err_set(
+				e, -EINVAL,
+				"variable %.*s has the value " WITHHELD
+				", which the role read gets "
+				"instead of the real one; export the service with a deploy token",
+				MIN_OF(name, 100), variable);
 		if (placeholders_check_value(variable, &steps, e) < 0)
 			return err_wrap(e, "ContainerSpec.Env");
+	}
 	LIST_EACH (m, &s->mounts)
 		if (m->source && (placeholders_check(m->source, e) < 0 ||
 				  placeholders_check_value(m->source, &steps, e) < 0))

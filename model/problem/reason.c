@@ -15,8 +15,8 @@ static const struct {
 	{REASON_RESOURCES, "Lower the service's reservations, or add a node."},
 	{REASON_CONSTRAINTS,
 	 "Change the service's constraints, or give a node the labels that they require."},
-	{REASON_NODE_UNSUPPORTED,
-	 "Give a node the platform, plugin, permission or version that the service needs."},
+	{REASON_NODE_UNSUPPORTED, "Give a node the platform, plugin, permission or version that "
+				  "the service needs, or repair its tunnels."},
 	{REASON_PORT_IN_USE, "Free the host's port or publish another. A node runs only one task "
 			     "with a host-mode port, so update such a service with stop-first."},
 	{REASON_REPLICA_LIMIT, "Raise --replicas-max-per-node, or add a node."},

@@ -194,3 +194,6 @@ int access_token_parse(const char *text, char ret_id[ID_CLUSTER_LEN + 1],
 		       uint8_t ret_hash[SHA256_LEN]);
 /* Overwrites the secret of every token in the text with "x". The tokens' IDs stay readable. */
 void access_token_redact(char *text);
+
+/* What the role read gets in place of a value that may be a password. */
+#define WITHHELD "(withheld)"

@@ -153,7 +153,8 @@ static int filter_attach(bool renew, struct err *e)
  * The label is set before the mangle chains, which may overwrite the mark. A copy that has not been
  * returned to its interface is dropped. `dup` sets IPv4's DF flag, which would keep a datagram that
  * arrived in fragments from being forwarded. It also counts a hop, which ends the loop of a copy
- * that has lost its mark.
+ * that has lost its mark. The input chain must precede the confirmation of connections, whose
+ * priority for IPv6 is 2147483646.
  */
 static void table_write(const char *tag, bool six, struct buf *ret)
 {
@@ -166,7 +167,7 @@ static void table_write(const char *tag, bool six, struct buf *ret)
 		 "  meta pkttype set host meta mark set 0 ct label set " ADMISSION_LABEL "; }\n"
 		 "chain prerouting { type filter hook prerouting priority -199;\n"
 		 "  meta mark 0x%x goto admit; }\n"
-		 "chain input { type filter hook input priority 2147483646;\n"
+		 "chain input { type filter hook input priority 2147483645;\n"
 		 "  ct label " ADMISSION_LABEL_WAITING
 		 " ct status ! confirmed meta pkttype host %s > 1 meta mark set 0x%x "
 		 "dup to %s device lo drop; }\n}\n",

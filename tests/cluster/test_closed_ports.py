@@ -223,6 +223,15 @@ def test_iptables(swarm, backend):
     wait_table(swarm, ALL, {6379})
 
 
+def test_all_ports_open_when_the_firewall_is_flushed(swarm):
+    publish(swarm)
+    for program in "iptables", "ip6tables":
+        run(host(swarm, "w1"), program, "-A", "INPUT", "-p", "tcp", "--dport", "8081", "-j", "DROP")
+    wait_for("the port is closed", lambda: not reaches(swarm, FRIEND, 8081, W1_6))
+    run(host(swarm, "w1"), "nft", "flush", "ruleset")
+    wait_table(swarm, ALL, ALL)
+
+
 def test_a_port_on_some_addresses_follows_the_firewall(swarm):
     nftables(swarm, f"ip saddr {FRIEND[W1]}", "tcp sport 2377")
     wait_for("w1 has a firewall", lambda: swarm.get("w1", "/info").get("HostFirewall"))

@@ -108,7 +108,7 @@ def test_plain_traffic_to_a_public_address_needs_the_operators_choice(make_clust
     swarm = make_cluster(1, 1, formed=False)
     manager = route_through_hub(swarm, "m1", first)
     worker = route_through_hub(swarm, "w1", second)
-    assert "Only nodes with private addresses can join" in succeed(swarm, "m1", "swarm", "init")
+    assert "can join only while all addresses are private" in succeed(swarm, "m1", "swarm", "init")
     done = join(swarm, "w1", manager)
     public = worker if manager.startswith("10.") else manager
     assert done.returncode == 1 and f"public address {public}" in done.stdout and "--encrypt=false" in done.stdout

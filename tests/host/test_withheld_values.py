@@ -137,3 +137,11 @@ def test_a_reader_still_gets_names_and_labels(host):
 
 def test_a_deploy_token_gets_the_values_that_it_must_send_back(host):
     assert MARK in host.caller("deploy", "shop").text("/services/shop_web")
+
+
+def test_what_a_reader_got_cannot_replace_a_password(host):
+    service = host.caller("read").get("/services/shop_web")
+    del service["Spec"]["TaskTemplate"]["LogDriver"]
+    status, text = host.admin.ask("POST", f"/services/shop_web/update?version={service['Version']['Index']}",
+                                  service["Spec"])
+    assert status == 400 and "variable PASSWORD has the value (withheld)" in text

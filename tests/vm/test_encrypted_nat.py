@@ -63,7 +63,7 @@ def test_tasks_reach_each_other(sites, cipher):
     a, b = pair.both
     if cipher == "esp":
         b.sh("modprobe -r wireguard; echo blacklist wireguard >/etc/modprobe.d/no-wireguard.conf")
-    a.sh(f"shoal swarm init --encrypt=false --advertise-addr {a.address(4)} --dispatcher-heartbeat 2m")
+    a.sh(f"shoal swarm init --advertise-addr {a.address(4)} --dispatcher-heartbeat 2m")
     try:
         token = pair.wait("a swarm", lambda: a.get("/swarm"))["JoinTokens"]["Worker"]
         b.sh(f"shoal swarm join --advertise-addr {b.address(4)} --token {token} {a.address(4)}:2377")
