@@ -1,4 +1,4 @@
-"""A mock of a cloud's link-local services. It runs in the cluster's own namespaces, at an address that no cloud uses."""
+"""A mock of a cloud's link-local services. It runs in the cluster's namespaces, at an address that no cloud uses."""
 
 import contextlib
 import select

@@ -54,7 +54,8 @@ class Redirector(http.server.SimpleHTTPRequestHandler):
 def fixture_web(swarm, tmp_path):
     """Serves the repository r.git, whose submodule is at the mock's address, in the hub. Yields the server's URL."""
     def git(*args):
-        subprocess.run(["git", "-C", tmp_path / "r", "-c", "user.name=a", "-c", "user.email=a@a.test", *args], check=True)
+        subprocess.run(["git", "-C", tmp_path / "r", "-c", "user.name=a", "-c", "user.email=a@a.test", *args],
+                       check=True)
 
     (tmp_path / "r").mkdir()
     (tmp_path / "r/.gitmodules").write_text(f'[submodule "lib"]\npath = lib\nurl = http://{MOCK}/lib.git\n')
@@ -63,7 +64,8 @@ def fixture_web(swarm, tmp_path):
     git("commit", "-qm", "A commit")
     git("update-server-info")
     (tmp_path / "r/.git").rename(tmp_path / "r.git")
-    server = http.server.HTTPServer((HUB, 0), functools.partial(Redirector, directory=tmp_path), bind_and_activate=False)
+    server = http.server.HTTPServer((HUB, 0), functools.partial(Redirector, directory=tmp_path),
+                                    bind_and_activate=False)
     server.socket.close()
     with socket_in(host(swarm, "hub"), TCP) as server.socket:
         server.socket.bind((HUB, 0))
@@ -178,7 +180,8 @@ def build_from(swarm, directory, source, *flags):
 
 
 @pytest.mark.parametrize("source", [
-    "http://{mock}/file", "http://[::ffff:{mock}]/file", "{web}/moved/file", "http://{mock}/r.git", "git://{mock}:80/r.git",
+    "http://{mock}/file", "http://[::ffff:{mock}]/file", "{web}/moved/file", "http://{mock}/r.git",
+    "git://{mock}:80/r.git",
     "ssh://git@{mock}:80/r.git", "{web}/moved/r.git", "{web}/r.git"])
 def test_a_source_of_a_build_needs_the_host_network(swarm, mock, web, tmp_path, source):
     if source.startswith("ssh") and not shutil.which("ssh"):
@@ -258,7 +261,8 @@ def test_the_upgrade_keeps_access_until_it_is_turned_off(make_cluster, tmp_path,
     shutil.copytree(outside.release_programs(RELEASE), programs)
     swarm = make_cluster(1, 1, shoald=programs / "shoald")
     file.write_text(json.dumps({"services": {"web": {
-        "image": IMAGE, "stop_grace_period": "0s", "deploy": {"mode": "global", "update_config": {"monitor": "1ms"}}}}}))
+        "image": IMAGE, "stop_grace_period": "0s",
+        "deploy": {"mode": "global", "update_config": {"monitor": "1ms"}}}}}))
     deploy()
     old, before = container(swarm, "old"), running(swarm, "m1", "w1")
     spec = swarm.get("m1", "/services/shop_web")["Spec"]

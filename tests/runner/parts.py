@@ -197,7 +197,8 @@ def part_uptime_soak(plan):
 
 def part_vm(plan):
     """cgroup v2, systemd and encryption, in virtual machines"""
-    plan.pytest("vm", "tests/vm", (plan.programs(),), "not systems and not encryption", rank=RANK_VM, load=COMPUTES + WAITS)
+    plan.pytest("vm", "tests/vm", (plan.programs(),), "not systems and not encryption", rank=RANK_VM,
+                load=COMPUTES + WAITS)
 
 
 def part_vm_encryption(plan):

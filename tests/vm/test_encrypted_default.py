@@ -1,7 +1,7 @@
 """
-A new swarm of two machines with default settings. It is short enough for CI; test_encrypt_all.py has the switch and ESP.
+A new swarm of two machines with default settings. It is short enough for CI.
 
-The tests depend on each other.
+test_encrypt_all.py has the switch and ESP. The tests depend on each other.
 """
 
 import pytest

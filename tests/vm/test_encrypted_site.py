@@ -27,7 +27,8 @@ services:
     deploy: {{replicas: 3, labels: {{shoal.http.host: {SITE}, shoal.http.port: 80}}}}
   db:
     image: {vmlib.IMAGE}
-    command: [sh, -c, "test -e /data/row || {{ echo {MARK}$$RANDOM$$RANDOM >/data/row; sync; }}; exec httpd -f -h /data"]
+    command: [sh, -c, "test -e /data/row || {{ echo {MARK}$$RANDOM$$RANDOM >/data/row; sync; }};
+                       exec httpd -f -h /data"]
     stop_grace_period: 0s
     volumes: [data:/data]
 volumes:
@@ -64,7 +65,8 @@ class Site(vmpair.Pair):
                 h.page(SITE, "/cgi-bin/row") == self.row for _ in range(6)))
 
     def assert_healthy(self):
-        self.wait("three ready nodes", lambda: [n["Status"]["State"] for n in self.a.get("/nodes") or ()] == ["ready"] * 3)
+        self.wait("three ready nodes",
+                  lambda: [n["Status"]["State"] for n in self.a.get("/nodes") or ()] == ["ready"] * 3)
         self.assert_served(self.both)
         self.wait("no tunnel problem", lambda: not [p for p in self.a.get("/problems")["Problems"]
                                                     if p["Code"].startswith(("tunnel-", "encryption-", "traffic-"))])
