@@ -72,7 +72,7 @@ class Run:
             host.start()
         for host in manager, worker:
             host.call("POST", "/images/load", image_archive())
-        manager.call("POST", "/swarm/init", {"ListenAddr": MANAGER, "AdvertiseAddr": MANAGER})
+        manager.call("POST", "/swarm/init", {"ListenAddr": MANAGER, "AdvertiseAddr": MANAGER, "Encrypt": False})
         for number in range(CONTAINERS):
             manager.call("POST", f"/containers/create?name=old{number}", CONTAINER)
         manager.call("POST", "/containers/old0/start")
