@@ -75,9 +75,7 @@ static bool firewall_search_is_due(struct networks *nets)
 
 	if (nets->rules.firewall_found)
 		return false;
-	if (k->rules_changed)
-		return true;
-	if (uv_now(nets->loop) - k->firewall_ms < LIMIT_LEGACY_POLL_MS)
+	if (!k->rules_changed && uv_now(nets->loop) - k->firewall_ms < LIMIT_LEGACY_POLL_MS)
 		return false;
 	k->firewall_ms = uv_now(nets->loop);
 	return true;
