@@ -59,10 +59,11 @@ def real_firewalld(network, directory):
     (directory / "upper/etc/bus.conf").write_text(BUS)
     for name in "passwd", "group":
         shutil.copy(f"/etc/{name}", directory / "upper/etc")
+    env = {**os.environ, "PATH": os.environ["PATH"] + ":/usr/sbin:/usr/bin"}  # The runner's is not in the chroot.
     with open(directory / "log", "w") as log:
         outer = subprocess.Popen(["nsenter", f"--net={network}", "unshare", "--mount", "--pid", "--kill-child", "sh",
                                   "-ec", FIREWALLD, "sh", outside.firewalld_root()],
-                                 cwd=directory, stdout=log, stderr=log)
+                                 cwd=directory, env=env, stdout=log, stderr=log)
 
     def command(*argv, check=True):
         done = subprocess.run(["nsenter", f"--mount=/proc/{outer.pid}/ns/mnt", "chroot", directory / "root",

@@ -92,10 +92,9 @@ def test_a_scheduled_job_is_not_waited_for(swarm):
     assert "-02-29T00:00:00" in swarm.get("m1", "/services/leap_job")["JobStatus"]["Schedule"]["Next"]
 
 
-@pytest.mark.parametrize("constraint, warns", [("node.platform.os==linux", True), ("node.role==manager", False)])
-def test_a_local_volume_warns_unless_one_node_is_left(swarm, constraint, warns):
-    app = service(deploy={"placement": {"constraints": [constraint]}, "replicas": 0}, volumes=["data:/data"])
-    assert ("local volume" in deploy(swarm, "vol", {"app": app}, "--detach", volumes={"data": {}}).stderr) == warns
+def test_a_local_volume_needs_no_warning(swarm):
+    app = service(deploy={"replicas": 0}, volumes=["data:/data"])
+    assert "volume" not in succeeds(deploy(swarm, "vol", {"app": app}, "--detach", volumes={"data": {}})).stderr
 
 
 def test_progress_fits_the_terminal(swarm):
