@@ -435,7 +435,7 @@ class Join(Scenario):
         link_up(self.manager, "192.0.2.1")
         link_up(self.box, "192.0.2.2")
         self.manager.start()
-        self.manager.post("/swarm/init", {"ListenAddr": "192.0.2.1"})
+        self.manager.post("/swarm/init", {"ListenAddr": "192.0.2.1", "Encrypt": False})
         self.token = self.manager.get("/swarm")["JoinTokens"]["Worker"]
 
     def run(self):
