@@ -128,6 +128,9 @@ def test_a_stale_lock_is_removed_and_a_live_one_is_respected(swarm, repository, 
 
 
 def test_the_lock_of_a_host_whose_clock_is_behind_is_respected(swarm, repository, db):
+    # A run that an earlier test has interrupted removes its lock, and restic then also removes any with an old date.
+    db.back_up("quiet")
+    wait_for("the end of all runs", lambda: not restics(swarm, "m1") + restics(swarm, "w1"), LONG_S)
     live = lock_add(repository, datetime.now(timezone.utc) - timedelta(minutes=55))
     assert "locked exclusively by PID 7 on elsewhere" in fails(swarm, "m1", "backup", "run", "db")
     live.rename(swarm.base / "lock")  # it must still exist

@@ -2,14 +2,16 @@
 The lock of a node that has crashed, and what the backup commands say.
 """
 
+import contextlib
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
+from pathlib import Path
 
 import pytest
 from repositorylib import LONG_S, Ledger, Repository, fails, ok, shoal, snapshots
-from storagelib import RestRepository, lock_add
+from storagelib import RestRepository, lock_add, restics
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1)]
@@ -72,13 +74,23 @@ def test_a_verification_reads_the_index_only_under_a_lock(swarm, repository, db)
     assert locked and all(locked)
 
 
+def is_forgetting(swarm):
+    """Returns whether the leader runs `restic forget`."""
+    for pid in restics(swarm, "m1"):
+        with contextlib.suppress(OSError):
+            if b"\0forget\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
+                return True
+    return False
+
+
 def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):
     arrived, ended = threading.Event(), threading.Event()
     earlier = db.back_up("first")
 
     def hold_retention():
-        # Until the state has been saved after the slot, the command belongs to that backup or to its check of the keys.
-        if db.slot()["Backup"]["Snapshot"] != earlier and not swarm.get("m1", "/backup")["SwarmStatePending"]:
+        # A retention that runs before the state has been saved after the slot is about to give way.
+        if is_forgetting(swarm) and db.slot()["Backup"]["Snapshot"] != earlier and \
+                not swarm.get("m1", "/backup")["SwarmStatePending"]:
             repository.rule = None
             arrived.set()
             ended.wait()

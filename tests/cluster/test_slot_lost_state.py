@@ -133,7 +133,8 @@ def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
 
     newer = slot.writes("w2")
     shoal(swarm, "service", "bind", f"{slot.name}.1", "w2")
-    slot.wait("the task says what to do", lambda: "swarm recover --force" in errors(slot))
+    wait_for("the task says what to do", lambda: "swarm recover --force" in errors(slot), 90,
+             show=lambda: swarm.tasks("m1", slot.name, running=False))
     shoal(swarm, "swarm", "recover", "--force")
     slot.wait("a new task continues the newer data", lambda: set(slot.writes("w2")) > set(newer))
     assert slot.writes("w1") == writes

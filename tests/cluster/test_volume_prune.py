@@ -100,6 +100,7 @@ def test_a_node_without_a_manager_prunes_nothing(swarm):
     assert "cannot tell which volumes the swarm's services use, because no manager has responded" in error
     ok(swarm, "w1", "volume", "rm", "named")
     assert listed(swarm) == {"data", "unused"}
+    sessions = swarm.log("w1").count("session with a manager is open")
     swarm.tool("start", "m1")
-    wait_for("a session", lambda: "is open" in swarm.log("w1").rsplit("session with a manager", 1)[-1][:9])
+    wait_for("a session", lambda: swarm.log("w1").count("session with a manager is open") > sessions)
     assert prune(swarm) == {"data"}
