@@ -193,14 +193,15 @@ def test_only_mounts_on_a_local_disk_keep_a_task_on_its_node(make_cluster, tmp_p
     os.mkfifo(tmp_path / "pipe")
     with NetworkMount(tmp_path / "remote", "fuse.sshfs"), NetworkMount(tmp_path / "pool", "fuse.mergerfs"):
         swarm = make_cluster(1, 1)
-        for node in swarm.nodes:
-            succeed(swarm, node, "volume", "create", "--opt=type=none", "--opt=o=bind",
-                    f"--opt=device={tmp_path}/remote/external", "external")
+        external = ["volume", "create", "--opt=type=none", "--opt=o=bind", f"--opt=device={tmp_path}/remote/external",
+                    "external"]
+        succeed(swarm, "w1", *external)
         mounts = {name: f"type=bind,source={tmp_path / name}" for name in ("pipe", "remote", "pool")}
         succeed(swarm, "m1", "node", "update", "--availability=pause", "m1")
         for name, mount in {**mounts, "external": "source=external"}.items():
             succeed(swarm, "m1", "service", "create", "--quiet", "--no-resolve-image", f"--name={name}",
                     f"--mount={mount},target=/m", "--stop-grace-period=0s", "--update-monitor=1ms", IMAGE)
+        succeed(swarm, "m1", *external)  # only now, because a new service waits if several nodes have its volume
         succeed(swarm, "m1", "node", "update", "--availability=active", "m1")
         succeed(swarm, "m1", "node", "update", "--availability=drain", "w1")
         for name in "pipe", "remote", "external":
