@@ -181,9 +181,9 @@ def test_a_run_in_which_nothing_ran_does_not_succeed(main):
 
 @pytest.mark.parametrize("words, tier, chosen", [
     ("", "quick", "unit source deploy host cluster meta"),
-    ("slow", "slow", "unit unit:models source deploy host cluster chaos faults uptime meta"),
+    ("slow", "slow", "unit unit:models source deploy host cluster chaos faults uptime vm:encryption meta"),
     ("--resume", "full", "unit unit:asan unit:models source source:lint source:clang deploy host cluster chaos faults "
-                         "uptime vm meta meta:flaws"),
+                         "uptime vm vm:encryption meta meta:flaws"),
     ("host:asan unit", "full", "unit host:asan"),
     ("tidy host", "full", "source source:lint host"), ("quick --strict asan", "quick", "unit:asan")])
 def test_tiers_and_part_names(words, tier, chosen):

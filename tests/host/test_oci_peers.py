@@ -92,7 +92,7 @@ def box(engine):
     """A container that sleeps, as whose program a signal ends it."""
     name = "box"
     engine.start(name, "--ipc", "shareable", IMAGE, "/bin/sh", "-c",
-                 "trap 'exit 143' TERM; while :; do sleep 0.1; done")
+                 "trap 'exit 143' TERM; while :; do sleep 1000000 & wait; done")
     yield name
     engine.remove(name)
 
