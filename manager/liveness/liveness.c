@@ -134,7 +134,7 @@ static void node_revive(struct liveness *l, const char *node)
 	const struct node *n = store_node(manager_store(l->manager), node);
 	struct control_request r = {.op = CONTROL_NODE_SEEN, .id = (char *)(uintptr_t)node};
 
-	if (!n || n->status.state == NODE_READY || !n->description.hostname)
+	if (!n || n->status.state == NODE_READY || !n->status.addr)
 		return;
 	log_debug("node %s is responding again", node);
 	(void)manager_control(l->manager, &r, NULL, NULL);

@@ -177,7 +177,8 @@ static void add_node(struct manager *m, const char *id)
 {
 	struct node *n = object_new(KIND_NODE, id, m->leader_ns);
 
-	n->description.hostname = xstrdup("host"); /* as set by its first session */
+	n->description.hostname = xstrdup("host");
+	n->status.addr = xstrdup("10.0.0.2"); /* as set by its first session */
 	n->status.state = NODE_READY;
 	change(m, NULL, &n->o);
 }

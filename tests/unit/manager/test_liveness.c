@@ -58,6 +58,20 @@ static void test_a_joining_node_has_time_to_open_its_session(void **state)
 	assert_int_equal(state_of(f, described), NODE_DOWN);
 }
 
+/* It would get tasks before the managers know its resources and that its tunnels are untested. */
+static void test_a_heartbeat_does_not_make_a_node_ready_before_its_description(void **state)
+{
+	struct fixture *f = *state;
+	struct node *n = object_new(KIND_NODE, OTHER, f->m.leader_ns);
+
+	liveness_leading(f->l, true);
+	n->status.state = NODE_UNKNOWN;
+	n->description.hostname = xstrdup("host"); /* as set by its join */
+	change(&f->m, NULL, &n->o);
+	liveness_beat(f->l, OTHER);
+	assert_int_equal(state_of(f, OTHER), NODE_UNKNOWN);
+}
+
 /* Each heartbeat period, one more node reaches the new leader. NODE never does. */
 static void nodes_return(struct fixture *f, unsigned n)
 {
@@ -624,6 +638,7 @@ int main(void)
 		EACH(test_what_has_left_is_no_news),
 		EACH(test_three_beats),
 		EACH(test_a_joining_node_has_time_to_open_its_session),
+		EACH(test_a_heartbeat_does_not_make_a_node_ready_before_its_description),
 		EACH(test_new_leader_is_patient),
 		EACH(test_a_node_is_absent_until_the_new_leader_hears_from_it),
 		EACH(test_the_heartbeats_of_an_ended_session_do_not_make_a_node_present),
