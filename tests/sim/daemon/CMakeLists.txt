@@ -49,7 +49,7 @@ if(SHOAL_SANITIZE)
 endif()
 foreach(found group-forgotten:1808 log-shorter:7 hearsay:24 leave-unheard:227 snapshot-anew:1168
 		secrets-stay:11 phantom-task:96 blind-recovery:9 copy-takes-over:100 removed-leads:1904
-		stall-kills:5 overload-kills:913 takeover-rival:4 promoted-plain:6 root-key-stays:6
+		stall-kills:5 overload-kills:4366 takeover-rival:4 promoted-plain:6 root-key-stays:6
 		lag-removes:244 restore-removes:14 restart-removes:5 crash-unreported:5 ended-early:2
 		disk-unreported:49)
 	string(REPLACE ":" ";" found ${found})

@@ -97,6 +97,6 @@ foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previ
 	string(REPLACE ":" ";" pair ${pair})
 	list(POP_FRONT pair flaw check)
 	add_test(NAME sim/operator-sees-${flaw}
-		COMMAND shoal-sim-operator --seeds 1..400 --fault ${flaw} --expect ${check} ${pair})
+		COMMAND shoal-sim-operator --seeds 1..3000 --fault ${flaw} --expect ${check} ${pair})
 	set_tests_properties(sim/operator-sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
