@@ -42,7 +42,7 @@ def stack(target: Any) -> Iterator[dict[str, float]]:
 
     while True:
         name = next(NAMES)
-        deploy = ("deploy", "-c", "-", "--resolve-image=never", name)
+        deploy = ("deploy", "--detach", "-c", "-", "--resolve-image=never", name)
         first, before = timed(*deploy), next_index(target.api)
         again, after = timed(*deploy), next_index(target.api)
         timed("rm", name)

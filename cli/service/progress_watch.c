@@ -331,7 +331,7 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
 
 	(void)fflush(c->out);
 	if (set->all.n && o->detach)
-		(void)fprintf(c->err, "Nothing was checked: use --detach=false to wait for the "
+		(void)fprintf(c->err, "Nothing was checked: omit --detach to wait for the "
 				      "result, or see `shoal status`.\n");
 	if (!set->all.n || o->detach)
 		return 0;

@@ -200,7 +200,6 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 		status = 1;
 	if (status == STACK_REMOTE_DECLINED)
 		status = deploy_in_steps(c, f, &s.stack, &services, &e) < 0 ? cli_fail(c, &e) : 0;
-	options.detach |= !flag_is_set(f, "detach") && !guarded;
 	if (status == 0) {
 		status = progress_wait(c, &services, &options);
 		if (guarded && !options.detach)

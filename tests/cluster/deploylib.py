@@ -40,7 +40,7 @@ def service(script=IDLE, update=None, deploy=None, **keys):
 def start_deploy(swarm, stack, services, *flags, **sections):
     path = swarm.base / f"{stack}.json"
     path.write_text(json.dumps({"services": services, **sections}))
-    return start(swarm, "stack", "deploy", "--resolve-image=never", "--detach=false", *flags, "-c", path, stack)
+    return start(swarm, "stack", "deploy", "--resolve-image=never", *flags, "-c", path, stack)
 
 
 def deploy(*args, **sections):

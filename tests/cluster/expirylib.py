@@ -28,7 +28,8 @@ def command(swarm, *argv, text="", status=0, program=BIN / "shoal"):
 
 
 def deploy(swarm, stack, text, *flags, **options):
-    return command(swarm, "stack", "deploy", "--resolve-image=never", "-c", "-", *flags, stack, text=text, **options)
+    return command(swarm, "stack", "deploy", "-d", "--resolve-image=never", "-c", "-", *flags, stack, text=text,
+                   **options)
 
 
 def start(swarm, stack, text, tasks=1):

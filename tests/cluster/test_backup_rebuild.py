@@ -53,7 +53,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     log.write_text("")
     (tmp_path / "key").write_text(SECRET)
     (tmp_path / "compose.yaml").write_text(STACK.format(image=IMAGE, log=log))
-    ok(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", tmp_path / "compose.yaml", "shop")
+    ok(swarm, "m1", "stack", "deploy", "-d", "--resolve-image=never", "-c", tmp_path / "compose.yaml", "shop")
     wait_for("the first start", log.read_text, LONG_S)
     ok(swarm, "m1", "token", "create", "ci", "--role=read")
     scratch = Ledger(swarm, "scratch")

@@ -289,7 +289,7 @@ def test_a_deployment_prints_the_command_that_opens_its_port(swarm, tmp_path):
         return [line.split("`")[1] for line in text.splitlines() if "closes port" in line]
 
     def deploy():
-        return advice(succeed(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", file, "shop"))
+        return advice(succeed(swarm, "m1", "stack", "deploy", "-d", "--resolve-image=never", "-c", file, "shop"))
 
     assert deploy() == ["ufw allow 53/udp", "ufw allow 5432/tcp"]
     assert not advice(succeed(swarm, "m1", "service", "scale", "--detach", "shop_db=0"))

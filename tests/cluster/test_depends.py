@@ -38,7 +38,7 @@ services:
 
 def deploy(swarm, node, text):
     done = subprocess.run(
-        [str(BIN / "shoal"), "-H", f"unix://{swarm.socket(node)}", "stack", "deploy", "-c", "-", "s"],
+        [str(BIN / "shoal"), "-H", f"unix://{swarm.socket(node)}", "stack", "deploy", "-d", "-c", "-", "s"],
         input=text, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stderr
 

@@ -177,8 +177,8 @@ def test_a_rollback_suspends_following_even_during_a_deployment(shop):
 def test_changes_by_hand_stay_until_a_commit_changes_the_stack(shop, tmp_path):
     shop.follow(NEVER)
     (tmp_path / "own.yaml").write_text(compose("own")["compose.yaml"])
-    assert "next commit replaces" in shop.shoal("stack", "deploy", "--resolve-image=never", "-c", tmp_path / "own.yaml",
-                                                shop.name)
+    assert "next commit replaces" in shop.shoal("stack", "deploy", "-d", "--resolve-image=never", "-c",
+                                                tmp_path / "own.yaml", shop.name)
     shop.shoal("stack", "poll", shop.name)
     shop.push({"README.md": "text"})
     assert shop.value() == "own"
@@ -204,7 +204,7 @@ def test_a_removed_stack_is_not_revived(shop, client):
 
 def test_commits_leave_an_expiry_alone_and_it_ends_following(shop, tmp_path):
     def expire_in(lifetime):
-        shop.shoal("stack", "deploy", "--resolve-image=never", f"--expires={lifetime}", "-c", own, shop.name)
+        shop.shoal("stack", "deploy", "-d", "--resolve-image=never", f"--expires={lifetime}", "-c", own, shop.name)
 
     def expiry():
         return shop.swarm.get("m1", f"/stacks/{shop.name}")["Expiry"]

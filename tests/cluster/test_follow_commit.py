@@ -128,7 +128,7 @@ def test_files_come_from_the_commit_and_a_changed_config_is_deployed(swarm, stac
     assert (tmp_path / "out/deploy/site.conf").read_text() == "two"
     assert "hidden" not in (tmp_path / "out/deploy/key").read_text()
     exported = stack.spec("web"), stack.spec("db")
-    succeeds(shoal(swarm, "stack", "deploy", "-c", tmp_path / "out/deploy/stack.yml", stack.name))
+    succeeds(shoal(swarm, "stack", "deploy", "-d", "-c", tmp_path / "out/deploy/stack.yml", stack.name))
     assert (stack.spec("web"), stack.spec("db")) == exported
     succeeds(shoal(swarm, "stack", "rollback", "--detach", "--to=1", stack.name))
     stack.wait_file("web", "site", "one")

@@ -157,7 +157,7 @@ def test_an_unchanged_stack_keeps_the_new_digest_and_a_rollback_stays(swarm, reg
     service = f"{stack}_web"
 
     def deploy(resolve):
-        registry.run("stack", "deploy", "--with-registry-auth", f"--resolve-image={resolve}", "-c", file, stack,
+        registry.run("stack", "deploy", "-d", "--with-registry-auth", f"--resolve-image={resolve}", "-c", file, stack,
                      program=program)
 
     old = registry.push(image)
@@ -188,7 +188,7 @@ def test_a_commit_does_not_bring_a_failed_digest_back(swarm, registry, image, re
     good = registry.push(image)
     first = good if resolve == "always" else image
     file.write_text(text)
-    registry.run("stack", "deploy", "--with-registry-auth", f"--resolve-image={resolve}", "-c", file, stack)
+    registry.run("stack", "deploy", "-d", "--with-registry-auth", f"--resolve-image={resolve}", "-c", file, stack)
     wait_runs(swarm, service, first)
     bad = registry.push(image, "false")
     wait_history(swarm, service, (bad, "rolled-back"), (first, "succeeded"))
@@ -215,7 +215,7 @@ def test_a_digest_runs_its_migration_first_and_replaces_a_paused_update(swarm, r
     command: [/busybox, sh, -c, "exit $$STATUS"]
 """)
     first = registry.push(image)
-    registry.run("stack", "deploy", "--with-registry-auth", "-c", file, stack)
+    registry.run("stack", "deploy", "-d", "--with-registry-auth", "-c", file, stack)
     wait_runs(swarm, web, first)
 
     unmigrated = registry.push(image, status=1)

@@ -178,7 +178,7 @@ def test_a_stack_asks_for_families(swarm):
     file = swarm.base / "stack.yml"
     file.write_text(f"services: {{a: {{image: '{IMAGE}', networks: [n]}}}}\n"
                     "networks: {n: {enable_ipv4: false, enable_ipv6: true, ipam: {config: [subnet: 'fd00:5::/64']}}}\n")
-    swarm.inside("m1", SHOAL, "stack", "deploy", "--resolve-image", "never", "-c", str(file), "s")
+    swarm.inside("m1", SHOAL, "stack", "deploy", "-d", "--resolve-image", "never", "-c", str(file), "s")
     (task,) = swarm.wait_running("m1", "s_a", 1)
     assert [ip in ipaddress.ip_network("fd00:5::/64") for ip in addresses(task)] == [True]
 

@@ -235,7 +235,7 @@ def test_a_stack_file_names_its_own_services_and_no_other_stack_captures_them(sw
     (tmp_path / "stack.yml").write_text(json.dumps({"networks": {"net": {"external": True}}, "services": {"db": {
         "image": IMAGE, "entrypoint": "/answer", "volumes": [f"{swarm.base}/answer:/answer"], "networks": ["net"],
         "deploy": {"endpoint_mode": "dnsrr", "labels": {FROM: "web:80, shop_*:81, shop_eu_web"}}}}}))
-    output = shoal(swarm, "stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), "shop")
+    output = shoal(swarm, "stack", "deploy", "-d", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), "shop")
     assert "write shop_eu/web" in output
     address = task_address(swarm.wait_running("m1", "shop_db", 1)[0])
     for port in 80, 81:

@@ -71,8 +71,8 @@ def test_only_users_of_the_domain_reach_the_application(make_cluster, tmp_path):
             authorization_endpoint=f"{issuer.url}/authorize", token_endpoint=f"{issuer.url}/token",
             id_token_signing_alg_values_supported=["ES256"])
         swarm.inside("m1", "env", "LOGIN_IMAGE=login:1", "APP_IMAGE=app:1", f"SITE={SITE}", f"ISSUER={issuer.url}",
-                     f"CLIENT_ID={CLIENT}", "EMAIL_DOMAIN=example.com", SHOAL, "stack", "deploy", "--compose-file",
-                     str(TOP / "examples/login/stack.yml"), "site")
+                     f"CLIENT_ID={CLIENT}", "EMAIL_DOMAIN=example.com", SHOAL, "stack", "deploy", "-d",
+                     "--compose-file", str(TOP / "examples/login/stack.yml"), "site")
         wait_served(swarm, "m1", SITE, status=302)
         forged = {"X-Forwarded-Email": "boss@example.com"}
         assert fetch(swarm, "m1", SITE, "/cgi-bin/page", forged).status == 302

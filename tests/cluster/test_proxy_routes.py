@@ -36,7 +36,7 @@ def service(**labels):
 def deploy(swarm, directory, stack, content, *flags, **how):
     file = directory / "stack.yml"
     file.write_text(json.dumps({"version": "3.8", **content}))
-    return run(swarm, "stack", "deploy", "--resolve-image=never", *flags, "-c", file, stack, **how)
+    return run(swarm, "stack", "deploy", "-d", "--resolve-image=never", *flags, "-c", file, stack, **how)
 
 
 def login(user):

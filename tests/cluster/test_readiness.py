@@ -195,7 +195,7 @@ services:
     healthcheck: {{interval: 200ms, retries: 100}}
     deploy: {{update_config: {{order: start-first, monitor: 100ms}}}}
 """)
-    swarm.tool("in", "m1", program, "stack", "deploy", "--resolve-image=never", "-c", str(stack), "shop")
+    swarm.tool("in", "m1", program, "stack", "deploy", "-d", "--resolve-image=never", "-c", str(stack), "shop")
     old = swarm.wait_running("m1", "shop_web", 1)
     shoal(swarm, "update", "-d", "--ready-http=80/missing", "shop_web")
     wait_for("the reason", lambda: "waiting until it is ready: HTTP 404 Not Found" in shoal(swarm, "ps", "shop_web"))

@@ -100,7 +100,7 @@ services:
 volumes: {{data: {{}}}}
 """)
     succeed("node", "update", "--availability", "pause", "w2")
-    succeed("stack", "deploy", "-q", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "shop")
+    succeed("stack", "deploy", "-d", "-q", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "shop")
     assert nodes() == {"w1"}  # With that release, a start during the first snapshot fails it.
     succeed("node", "update", "--availability", "active", "w2")
     wait_for("the lease", lambda: standby().get("Lease", {}).get("State") == "held", 120, show=standby)
@@ -507,7 +507,7 @@ volumes: {{data: }}
 secrets: {{s: {{file: content}}}}
 configs: {{c: {{file: content}}}}
 """)
-        done = swarm.tool("in", "m3", str(client / "shoal"), "stack", "deploy", "--resolve-image=never",
+        done = swarm.tool("in", "m3", str(client / "shoal"), "stack", "deploy", "-d", "--resolve-image=never",
                           "-c", str(tmp_path / "stack.yml"), "shop")
         assert task_spec("web")["ContainerSpec"]["Env"] == [f"V={value}"]
         return done.stdout

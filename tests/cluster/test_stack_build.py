@@ -18,7 +18,7 @@ UPDATE = {"parallelism": 0, "monitor": "100ms"}
 
 def deploy(swarm, directory, services, via="m1", **more):
     (directory / "stack.yml").write_text(json.dumps({"services": services, **more}))
-    return shoal(swarm, via, "stack", "deploy", "--build", "-c", directory / "stack.yml", "Shop")
+    return shoal(swarm, via, "stack", "deploy", "-d", "--build", "-c", directory / "stack.yml", "Shop")
 
 
 def versions(swarm, service):

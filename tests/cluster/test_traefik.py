@@ -44,7 +44,7 @@ def test_rolling_updates_lose_no_request(make_cluster):
     root = outside.root_archive(swarm.base / "root.tar", [traefik, "/usr/bin/env"], files={"application": APPLICATION})
     swarm.inside("m1", SHOAL, "import", "-c", "CMD /application", "-c", "ENV VERSION=old", str(root), "edge:1")
     swarm.inside("m1", "env", "APP_IMAGE=edge:1", "TRAEFIK_IMAGE=edge:1", "HTTP_PORT=8000",
-                 f"SHOAL_SOCKET={swarm.socket('m1')}", SHOAL, "stack", "deploy",
+                 f"SHOAL_SOCKET={swarm.socket('m1')}", SHOAL, "stack", "deploy", "-d",
                  "--compose-file", str(TOP / "examples/traefik/stack.yml"), "edge")
 
     def all_tasks_answer(name, version):

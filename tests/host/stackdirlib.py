@@ -43,7 +43,7 @@ class Stack:
         return "stack", command, "-c", str(self.directory / "compose.yaml"), *flags, self.name
 
     def deploy(self, *flags, status=0):
-        return self.shoal(*self.arguments("deploy", "--resolve-image=never", "-q", *flags), status=status)
+        return self.shoal(*self.arguments("deploy", "-d", "--resolve-image=never", "-q", *flags), status=status)
 
     def put(self, body, status=200, query=""):
         got, text = self.caller.ask("PUT", f"{self.path}?resolve-image=never&progress=0&{query}", body)

@@ -86,7 +86,7 @@ def test_the_client_deploys_in_steps_if_the_reader_fails(daemon, tmp_path):
     daemon.replace_reader("exit 1")
     (tmp_path / "stack.yml").write_text("services: {web: {image: web, scale: 0}}\n")
     assert "Creating service steps_web" in clilib.Shoal(daemon)(
-        "stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), "steps")
+        "stack", "deploy", "-d", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), "steps")
 
 
 def test_the_readers_input_is_wiped(daemon):

@@ -57,7 +57,8 @@ def admin(d, *argv, status=0):
 
 def test_the_listed_grants_suffice_and_each_is_needed(d, file):
     ci = d.remote(d.token("ci", "deploy", ["pr-*"]))
-    listing, deploy = ("stack", "grants", "-qc", file, "pr-1"), ("stack", "deploy", "--resolve-image=never", "-c", file)
+    listing = ("stack", "grants", "-qc", file, "pr-1")
+    deploy = ("stack", "deploy", "-d", "--resolve-image=never", "-c", file)
     listed = admin(d, *listing)
     assert sorted(listed.stdout.split()) == sorted(ci.shoal(*listing).split()) == sorted(NEEDED)
     assert listed.stderr == "WARNING: the grant capability=SYS_ADMIN can give root on the nodes\n"

@@ -201,7 +201,7 @@ def test_a_stack_moves_from_an_admin_to_a_token(d, stack, tmp_path, program):
 
     def deploy(who, mark):
         (tmp_path / "stack.yml").write_text(STACK_FILE.format(image=IMAGE, mark=mark))
-        getattr(who, program)("stack", "deploy", "--resolve-image=never", "-c", tmp_path / "stack.yml", stack)
+        getattr(who, program)("stack", "deploy", "-d", "--resolve-image=never", "-c", tmp_path / "stack.yml", stack)
         return d.local("GET", f"/services/{stack}_web").json
 
     def exec_create(task):
@@ -368,7 +368,7 @@ def test_a_plugins_volume_is_reached_only_through_its_driver(d, stack, tmp_path)
 ])
 def test_translated_keys_need_the_grants_of_their_equivalents(d, stack, tmp_path, key, grant):
     def deploy(*grants):
-        client(d, stack, "network=proxy", *grants).shoal("stack", "deploy", "--resolve-image=never", "-c",
+        client(d, stack, "network=proxy", *grants).shoal("stack", "deploy", "-d", "--resolve-image=never", "-c",
                                                          tmp_path / "stack.yml", stack)
 
     (tmp_path / "profile.json").write_text('{"defaultAction": "SCMP_ACT_ALLOW"}')

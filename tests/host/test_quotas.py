@@ -94,7 +94,7 @@ def test_a_stack_is_checked_as_a_whole(host, tmp_path):
 def test_a_repeated_deployment_changes_nothing(host, client, tmp_path):
     def deploy(replicas, ok=True):
         (tmp_path / "file").write_text(compose(web=replicas))
-        return run(host.admin, f"{client} stack deploy --resolve-image never -c {tmp_path}/file {client}", ok)
+        return run(host.admin, f"{client} stack deploy -d --resolve-image never -c {tmp_path}/file {client}", ok)
 
     run(host.admin, f"shoal quota set {client} --tasks 1 --default-memory 64m")
     deploy(1)

@@ -348,7 +348,7 @@ def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     wild = FakeRegistry(swarm, 5020)
     name, create = f"{wild.name}/x:1", ["service", "create", "-d", "--constraint", "node.id==none", "--name"]
     (tmp_path / "c.yaml").write_text(json.dumps({"services": {"a": {"image": name, "deploy": {"replicas": 0}}}}))
-    deploy = ["stack", "deploy", "-c", tmp_path / "c.yaml", "s"]
+    deploy = ["stack", "deploy", "-d", "-c", tmp_path / "c.yaml", "s"]
     first = wild.image("1")["digest"]
     swarm.docker(*create, "theirs", name)
     swarm.shoal(*create, "ours", name)

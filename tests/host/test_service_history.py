@@ -111,7 +111,7 @@ def test_a_stack_deployment_warns_if_it_resumes_a_job(d, tmp_path):
     file = tmp_path / "stack.yml"
     file.write_text(f"services: {{job: {{image: {IMAGE}, deploy: {{mode: replicated-job, "
                     "labels: {shoal.cron: '@yearly'}}}}")
-    deploy = "stack", "deploy", "--resolve-image=never", "-c", file, "nightly"
+    deploy = "stack", "deploy", "-d", "--resolve-image=never", "-c", file, "nightly"
     assert "no longer" not in shoal(d, *deploy)
     shoal(d, "service", "update", "-d", "--cron-suspend", "nightly_job")
     assert "job nightly_job is no longer suspended" in shoal(d, *deploy)
@@ -233,7 +233,7 @@ def test_the_history_keeps_old_configs_but_no_old_secrets(d, tmp_path):
     specs = []
     for content in "123":
         (tmp_path / "data").write_text(content)
-        shoal(d, "stack", "deploy", "-c", tmp_path / "stack.yml", "files")
+        shoal(d, "stack", "deploy", "-d", "-c", tmp_path / "stack.yml", "files")
         specs.append(container(d, "files_web"))
     wait_for("the first secret is deleted",
              lambda: d.local("GET", f"/secrets/{specs[0]['Secrets'][0]['SecretID']}").status == 404)
@@ -256,7 +256,7 @@ def test_each_build_is_shown_and_kept(d, tmp_path):
     builds = []
     for n in range(4):
         (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nLABEL n={n}\n")
-        shoal(d, "stack", "deploy", "--build", "-q", "-c", tmp_path / "stack.yml", "built")
+        shoal(d, "stack", "deploy", "-d", "--build", "-q", "-c", tmp_path / "stack.yml", "built")
         builds.append(d.docker("image", "inspect", "-f", "{{.Id}}", "localhost:1/app"))
         runs(builds[-1])
     assert [(v["Images"][0]["ID"], v["Caller"]) for v in versions(d, "built_web").values()] == [

@@ -84,7 +84,7 @@ def test_deploy_again_prune_and_rm(swarm):
 
 
 def test_what_is_not_supported_stops_the_deployment(swarm):
-    said = swarm("stack", "deploy", "-c", "-", "bad", code=1,
+    said = swarm("stack", "deploy", "-d", "-c", "-", "bad", code=1,
                  stdin=f"services:\n  a: {{image: {IMAGE}, uts: host, pid: host}}\n")
     assert "<stdin>:2:" in said and "uts is not supported" in said and "pid is" in said
     assert swarm("stack", "ls", "--format", "{{.Name}}") == ""
@@ -138,7 +138,7 @@ def test_the_docker_cli_and_shoal_see_the_same_stacks(swarm, docker, tmp_path):
         == ["two_other", "two_web"]
 
     before = running(swarm, "two_web")
-    swarm("stack", "deploy", "-c", str(file), "two")
+    swarm("stack", "deploy", "-d", "-c", str(file), "two")
     docker("stack", "deploy", "-c", str(file), "--resolve-image", "never", "--detach=true", "two")
     assert running(swarm, "two_web") == before
     docker("stack", "rm", "--detach=false", "two")
@@ -204,7 +204,7 @@ def deployed(swarm, waits, tmp_path):
 
 
 def test_services_wait_for_one_another(swarm, waits, tmp_path):
-    out = swarm("stack", "deploy", "-c", "-", "w", stdin=waits)
+    out = swarm("stack", "deploy", "-d", "-c", "-", "w", stdin=waits)
     order = [line.split()[-1] for line in out.splitlines() if "Creating service" in line]
     assert order == ["w_db", "w_migrate", "w_web"]
     wait_for("the reason", lambda: task_errors(swarm, "w_web") == {
@@ -252,7 +252,7 @@ def test_who_follows_another_is_restarted_with_it(swarm, deployed):
 
 
 def test_a_job_that_fails_for_good_is_explained(swarm):
-    swarm("stack", "deploy", "-c", "-", "f", stdin=f"""
+    swarm("stack", "deploy", "-d", "-c", "-", "f", stdin=f"""
 services:
   web: {{image: {IMAGE}, depends_on: {{job: {{condition: service_completed_successfully}}}}}}
   job:

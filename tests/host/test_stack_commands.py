@@ -45,7 +45,7 @@ def project(tmp_path):
 
 
 def deploy(host, directory, name, code=0, **env):
-    done = subprocess.run([SHOAL, "-H", host, "stack", "deploy", "--resolve-image=never", "-c", "stack.yml", name],
+    done = subprocess.run([SHOAL, "-H", host, "stack", "deploy", "--resolve-image=never", "-dc", "stack.yml", name],
                           cwd=directory, env={k: v for k, v in {**os.environ, **ENV, **env}.items() if v is not None},
                           capture_output=True, text=True, timeout=60)
     assert done.returncode == code, done.stderr
@@ -126,7 +126,7 @@ def test_the_managers_errors_have_positions_and_nothing_is_created(swarm):
     secrets: [absent]
 secrets: {{absent: {{external: true}}}}
 """
-    errors = swarm("stack", "deploy", "-c", "-", "bad", stdin=text, code=1)
+    errors = swarm("stack", "deploy", "-d", "-c", "-", "bad", stdin=text, code=1)
     assert "<stdin>:8:" in errors and "<stdin>:11:" in errors, errors
     assert "bad_" not in swarm("network", "ls")
 

@@ -52,7 +52,7 @@ def changes(stack):
 
 
 def remote_deploy(stack, *flags):
-    return stack.caller.remote.run(SHOAL, *stack.arguments("deploy", "--resolve-image=never", *flags))
+    return stack.caller.remote.run(SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never", *flags))
 
 
 def remove(stack):

@@ -229,7 +229,7 @@ def test_a_generated_file_keeps_a_peer_of_another_stack(host, stack, tmp_path):
         "db": {**IDLE, "deploy": {"replicas": 0, "labels": rules}}, "eu_web": IDLE}}))
     host.docker("stack", "deploy", "--resolve-image=never", "-c", str(path), stack.name)
     stack.shoal("stack", "export", "--generate", "-o", tmp_path / "out")
-    stack.shoal("stack", "deploy", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
+    stack.shoal("stack", "deploy", "-d", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
     assert {stack.spec("db")["Labels"][label] for label in rules} == {"eu/web:80/tcp, us_web, db"}
 
 
@@ -258,11 +258,12 @@ def test_the_placeholder_never_becomes_a_secret(host, stack, tmp_path):
     (tmp_path / "compose.yaml").write_text(json.dumps({
         "version": "3.9", "services": {"a": {**IDLE, "secrets": ["s"]}},
         "secrets": {"s": {"file": "password", "labels": {"shoal.rotate": "true"}}}}))
-    stack.shoal("stack", "deploy", "--resolve-image=never", "-c", "compose.yaml", cwd=tmp_path)
+    stack.shoal("stack", "deploy", "-d", "--resolve-image=never", "-c", "compose.yaml", cwd=tmp_path)
     before = stack.caller.get(f"/secrets/{stack.name}_s")
     assert "A secret is withheld from password" in stack.shoal("stack", "export", "-o", tmp_path / "out")
     for name in stack.name, "copy":
-        done = host.daemon.run("stack", "deploy", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml", name)
+        done = host.daemon.run("stack", "deploy", "-d", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml",
+                               name)
         assert done.returncode and WITHHELD in done.stderr, done
     data = base64.b64encode(f"A={WITHHELD}\n".encode()).decode()
     assert stack.caller.ask("POST", "/secrets/create", {"Name": "other", "Data": data})[0] == 400

@@ -66,7 +66,7 @@ def test_without_the_flag_the_source_is_a_path_of_the_node(stack):
     assert stack.mounts() == [
         {"Type": "bind", "Source": str(stack.directory / "site"), "Target": "/www", "ReadOnly": True}]
     stack.put({"ComposeFiles": ["/srv/c.yaml"], "Files": {"/srv/c.yaml": compose(web=["./a:/a"])}}, 403)  # a bind mount
-    remote = stack.host.caller("admin").remote.run(SHOAL, *stack.arguments("deploy", "--resolve-image=never"))
+    remote = stack.host.caller("admin").remote.run(SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never"))
     assert "can run on a node that lacks ./site" in remote.stderr and "--ship-files" in remote.stderr
 
 
@@ -112,7 +112,7 @@ def test_a_scoped_token_ships_over_tls_without_a_grant(stack):
                  "site/a": "1"})
     assert "bind" in stack.shoal(*stack.arguments("grants", "-q"))
     assert stack.shoal(*stack.arguments("grants", "-q", "--ship-files")) == ""
-    done = stack.caller.remote.run(SHOAL, *stack.arguments("deploy", "--resolve-image=never", "--ship-files"))
+    done = stack.caller.remote.run(SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never", "--ship-files"))
     assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
     assert stack.mounts()[0]["Type"] == "image"
 

@@ -96,7 +96,7 @@ def test_command_line_clients_get_no_warning(swarm, name, tmp_path, client):
         f"--mount type=tmpfs,dst=/t --health-cmd true --update-delay 1s --placement-pref spread=node.labels.a {IMAGE}",
         f"service update -d --no-resolve-image --env-add A=b {name}",
         f"service rm {name}",
-        *[f"stack deploy --resolve-image never -c {tmp_path}/c.yml {name}"] * 2,
+        *[f"stack deploy -d --resolve-image never -c {tmp_path}/c.yml {name}"] * 2,
         f"stack rm {name}",
     ):
         run_quietly(swarm, client, *line.split())

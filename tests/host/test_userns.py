@@ -215,7 +215,7 @@ def test_a_stack_has_its_secrets_networks_and_ports(swarm, tmp_path):
             "deploy": {"labels": {"shoal.allow-to": "web"}},
             "secrets": [{"source": "word", "uid": "7", "gid": "8", "mode": 0o400}]}},
         "secrets": {"word": {"file": "word"}}, "configs": {"word": {"file": "word"}}}))
-    shoal(swarm, "stack", "deploy", "--resolve-image=never", "-c", tmp_path / "stack.yml", "shop")
+    shoal(swarm, "stack", "deploy", "-d", "--resolve-image=never", "-c", tmp_path / "stack.yml", "shop")
     c = wait_for("a healthy task", lambda: swarm.docker("ps", "-q", "-f", "health=healthy"),
                  show=lambda: swarm.docker("service", "ps", "--no-trunc", "shop_web"))
     assert host_root(swarm, c) >= IDS
@@ -232,7 +232,7 @@ def test_a_stack_has_its_secrets_networks_and_ports(swarm, tmp_path):
 @slow
 def test_userns_mode_host_in_a_stack_causes_a_warning(swarm, tmp_path):
     (tmp_path / "stack.yml").write_text(json.dumps({"services": {"web": {"image": IMAGE, "userns_mode": "host"}}}))
-    done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{swarm.sock}", "stack", "deploy",
+    done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{swarm.sock}", "stack", "deploy", "-d",
                            "--resolve-image=never", "-c", tmp_path / "stack.yml", "old"],
                           capture_output=True, text=True, check=True, timeout=60)
     assert "add shoal.userns: host to its labels" in done.stderr

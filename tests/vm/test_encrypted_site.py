@@ -85,7 +85,7 @@ def test_the_site_runs_on_three_servers(site):
     token = site.a.sh("shoal swarm join-token -q manager")
     for host in site.b, site.c:
         assert "not encrypted" not in host.sh(f"shoal swarm join --token {token} {site.a.address(4)}:2377")
-    site.a.sh(f"shoal proxy enable; shoal stack deploy --resolve-image=never -c - shop <<'END'\n{STACK}\nEND")
+    site.a.sh(f"shoal proxy enable; shoal stack deploy -d --resolve-image=never -c - shop <<'END'\n{STACK}\nEND")
     site.row = site.wait("the row", lambda: (page := site.a.page(SITE, "/cgi-bin/row") or "").startswith(MARK) and page)
     site.assert_healthy()
 
