@@ -14,17 +14,10 @@
 struct copy_step {
 	const struct build_job *job;
 	const struct plan_copy *copy;
-	struct build_vertex *vertex;
 	struct copy_options options;
 	size_t matches; /* of all items so far */
 	bool unpack;    /* the current item may be an archive */
-	bool unpacked;  /* an archive has been extracted */
 };
-
-static void copy_warn(const struct copy_step *s, const char *message)
-{
-	progress_warn(s->job->progress, s->vertex, &(struct build_warning){.message = message});
-}
 
 static int copy_match(void *arg, const struct files_match *m, struct err *e)
 {
@@ -32,7 +25,12 @@ static int copy_match(void *arg, const struct files_match *m, struct err *e)
 	int rc = s->unpack ? copier_unpack(&s->options, m, e) : 0;
 
 	s->matches++;
-	s->unpacked |= rc > 0;
+	if (rc > 0 && (s->options.chmod || s->copy->exclude.n))
+		return err_set(
+			e, -EINVAL,
+			"cannot apply %s to the members of the archive /%.200s; remove the "
+			"option, or extract the archive in another stage and use COPY --from",
+			s->options.chmod ? "--chmod" : "--exclude", m->path);
 	return rc == 0 ? copier_match(&s->options, m, e) : MIN_OF(rc, 0);
 }
 
@@ -53,26 +51,21 @@ static int copy_item(struct copy_step *s, const struct plan_copy_item *item,
 			    e);
 }
 
-/* Resolves --chown. Docker's classic builder refuses an unknown name, but BuildKit takes root. */
+/* Resolves --chown. Unlike in BuildKit, which takes root, an unknown name is an error. */
 static int copy_owner(struct copy_step *s, struct err *e)
 {
 	const char *chown = s->copy->chown;
 	auto_free char *both = s->copy->same_group ? xasprintf("%s:%s", chown, chown) : NULL;
-	auto_free char *message = NULL;
 	int rc = root_owner(s->options.root, both ? both : chown, &s->options.owner, e);
 
 	if (rc == 0 && both && s->options.owner.unknown) /* the user's primary group will do */
 		rc = root_owner(s->options.root, chown, &s->options.owner, e);
 	if (rc < 0 || !s->options.owner.unknown)
 		return rc;
-	message =
-		xasprintf("--chown=%.100s names a user or group that the image lacks%s; create it "
-			  "in an earlier step, or use a number",
-			  chown, s->job->request->classic ? "" : ", so root takes its place");
-	if (s->job->request->classic)
-		return err_set(e, -EINVAL, "%s", message);
-	copy_warn(s, message);
-	return 0;
+	return err_set(e, -EINVAL,
+		       "--chown=%.100s names a user or group that the image lacks; create it in an "
+		       "earlier step, or use a number",
+		       chown);
 }
 
 /* Unlike BuildKit, the classic builder fails if there is no source, or one overwrites another. */
@@ -112,18 +105,15 @@ static int copy_items(struct copy_step *s, const struct build_tree *const *trees
 		rc = copy_item(s, &copy->items.v[i], trees[i], e);
 	if (rc == 0 && copy->classic)
 		rc = copy_check_classic(s, e);
-	if (s->unpacked && (s->options.chmod || copy->exclude.n))
-		copy_warn(s, "--chmod and --exclude do not apply to the members of an archive; "
-			     "extract it in another stage, and use COPY --from");
 	return rc;
 }
 
 int files_copy(const struct build_job *job, const struct plan_copy *copy,
 	       const struct build_tree *const *trees, const struct build_state *parent,
-	       struct build_vertex *vertex, struct build_state *ret, struct err *e)
+	       struct build_state *ret, struct err *e)
 {
 	static const struct build_state empty;
-	struct copy_step step = {.job = job, .copy = copy, .vertex = vertex};
+	struct copy_step step = {.job = job, .copy = copy};
 	auto_workspace w = {0};
 	int rc;
 

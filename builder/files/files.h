@@ -23,11 +23,11 @@ int files_digest_path(const struct build_job *job, const char *path, const struc
 /*
  * Runs a COPY or ADD on top of `parent`. `trees` has the input of each item, or NULL for a
  * here-document. With `copy->link`, which files_can_link() must allow, the result is a single layer
- * on top of the empty state. Warnings go to `vertex`.
+ * on top of the empty state.
  */
 int files_copy(const struct build_job *job, const struct plan_copy *copy,
 	       const struct build_tree *const *trees, const struct build_state *parent,
-	       struct build_vertex *vertex, struct build_state *ret, struct err *e);
+	       struct build_state *ret, struct err *e);
 /*
  * Returns 1 if the copy has --link and stacking its `layer` on `parent` gives the same files as an
  * ordinary copy, 0 if not, or -errno. With a NULL `layer`, it checks only what is known beforehand.

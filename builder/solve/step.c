@@ -178,7 +178,7 @@ static int execute(struct attempt *a, struct err *e)
 	if (plan->run)
 		return run_execute(job, &run, result, &a->exit_code, e);
 	if (plan->copy)
-		return files_copy(job, plan->copy, trees, parent, a->step->vertex, result, e);
+		return files_copy(job, plan->copy, trees, parent, result, e);
 	return files_mkdir(job, plan->mkdir, parent, result, e);
 }
 

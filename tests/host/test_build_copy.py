@@ -66,7 +66,6 @@ CASES = {
     "RUN mkdir -m 1777 x\nCOPY --link a.txt x/": {"x": "dir 1777 0:0", "x/a.txt": FILE + "a"},
     "RUN mkdir x && ln -s x l\nCOPY --link a.txt l/": {"x": DIR, "l": "0:0 -> x", "x/a.txt": FILE + "a"},
     "RUN mkdir -m 700 p\nADD --link archive .": {**ARCHIVE, "p": "dir 700 0:0"},
-    "ADD --chmod=700 archive .": ARCHIVE,
     **{f"ADD archive{suffix} .": ARCHIVE for suffix in ("", ".gz", ".bz2", ".xz")},
     "ADD archive.x? a.txt ./": {**ARCHIVE, "a.txt": FILE + "a"},
     "ADD tree/sub not-an-archive.tar.gz ./": {"c.md": FILE + "c", "not-an-archive.tar.gz": FILE + "text"},
@@ -202,12 +201,15 @@ def test_dockerd_gives_the_same(dockerd, context):
     check_errors(dockerd, context, "buildx")
 
 
-def test_options_without_effect_are_reported(daemon, context):
-    write_tree(context, {"Dockerfile": "FROM scratch\nADD --chmod=700 archive /\nCOPY --chown=nobody:7 a.txt /\n"})
-    assert "--chown=nobody:7 names a user or group" in build(daemon, context, client="classic", fails=True)
-    output = build(daemon, context, "--no-cache", "-t", "warned")
-    assert "root takes its place" in output and "do not apply to the members" in output
-    assert described(image_files(daemon, "warned")["a.txt"]) == "644 0:7 a"
+@pytest.mark.parametrize("client", ["shoal", "classic"])
+@pytest.mark.parametrize("step, message", [
+    ("COPY --chown=nobody:7 a.txt /", "--chown=nobody:7 names a user or group that the image lacks"),
+    ("COPY --link --chown=7:staff a.txt /", "--chown=7:staff names a user or group that the image lacks"),
+    ("ADD --chmod=700 archive /", "cannot apply --chmod to the members of the archive /archive"),
+    ("ADD --exclude=d archive /", "cannot apply --exclude to the members of the archive /archive")])
+def test_an_option_that_cannot_be_applied_is_refused(daemon, context, client, step, message):
+    write_tree(context, {"Dockerfile": f"FROM scratch\n{step}\n"})
+    assert message in build(daemon, context, client=client, fails=True)
 
 
 def test_a_cached_linked_layer_is_only_used_where_it_fits(daemon, context):
