@@ -18,7 +18,7 @@
 #define DRAFT_FILE "index.new"
 #define DISK_BLOCK 4096
 
-static const struct sync_list_header new_header = {.format = "shoal-index 1"};
+static const struct sync_list_header new_header = {.format = "shoal-index 2"};
 
 struct filesync_index *filesync_index_open(int dir)
 {

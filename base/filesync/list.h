@@ -18,10 +18,11 @@ enum sync_state {
 struct sync_entry {
 	uint8_t digest[FILESYNC_DIGEST_LEN]; /* of a regular file */
 	uint32_t state;
-	/* The file is unchanged if all bytes from here on are. */
+	/* sync_entry_equal() compares all bytes from here on. */
 	uint32_t mode; /* st_mode */
 	int64_t size, mtime_ns;
-	uint64_t device;
+	int64_t changed_ns; /* of a file with content: its ctime if that was sent, or its mtime */
+	uint64_t device, inode;
 	uint16_t path_len, link_len;
 	uint32_t xattrs_len;
 	/*

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/clock.h"
 #include "base/filesync/index_impl.h"
 #include "base/limits/build/source.h"
 
@@ -108,8 +109,11 @@ static int entry_read(struct listing *l, struct sync_stat *st, struct err *e)
 	if (st->size < 0 || strlen(link) >= PATH_MAX || (symbolic && !*link))
 		return err_set(e, -EBADMSG, "received an invalid size or link for %.300s",
 			       st->path);
-	if (regular && !*link)
+	if (regular && !*link && st->size > 0) {
 		fixed.size = st->size;
+		fixed.changed_ns = st->ctime_ns ? st->ctime_ns : st->mtime_ns;
+		fixed.inode = (uint64_t)st->inode;
+	}
 	if (S_ISCHR(fixed.mode) || S_ISBLK(fixed.mode))
 		fixed.device = makedev((unsigned)st->major, (unsigned)st->minor);
 	buf_reset(&l->xattrs);
@@ -124,6 +128,9 @@ static int entry_read(struct listing *l, struct sync_stat *st, struct err *e)
 /* Returns the index's entry for an unchanged file, or NULL. */
 static const struct sync_entry *unchanged_find(struct listing *l, const struct sync_entry *entry)
 {
+	/* A time in whole seconds is a fixed date or too coarse, so it cannot reveal a change. */
+	if (entry->size > 0 && entry->changed_ns % NS_PER_SEC == 0)
+		return NULL;
 	for (; l->old_at < l->old->n; l->old_at++) {
 		const struct sync_entry *old = sync_list_at(l->old, l->old_at);
 

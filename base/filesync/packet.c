@@ -38,6 +38,9 @@ static const struct field stat_fields[] = {
 	FIELD_INT(struct sync_stat, 8, major),
 	FIELD_INT(struct sync_stat, 9, minor),
 	FIELD_LIST(struct sync_stat, 10, xattrs, NULL, 0, sync_xattr),
+	/* fsutil ignores these. Their numbers leave room for its own additions. */
+	FIELD_INT(struct sync_stat, 1000, ctime_ns),
+	FIELD_INT(struct sync_stat, 1001, inode),
 };
 TABLE_DEFINE(sync_stat, stat_fields);
 

@@ -27,6 +27,8 @@ struct sync_stat {
 	char *link; /* of a symbolic link; for a regular file, the earlier path of a hard link */
 	int64_t major, minor;
 	LIST_OF(struct sync_xattr) xattrs;
+	/* Shoal's additions, for a regular file. Other senders leave them 0. */
+	int64_t ctime_ns, inode;
 };
 
 struct sync_packet {

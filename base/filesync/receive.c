@@ -7,14 +7,19 @@
  */
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include <openssl/evp.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/filesync/disk.h"
 #include "base/filesync/index_impl.h"
 #include "base/filesync/listing.h"
 #include "base/limits/build/source.h"
+
+/* The longest tick of a file system's clock that has fractions: 10 ms on Linux, 16 on Windows. */
+#define TICK_NS (20 * NS_PER_MS)
 
 /* A file that is being received. It is opened when its first packet arrives. */
 struct transfer {
@@ -169,11 +174,31 @@ static int space_check(const struct receiver *r, struct err *e)
 	return 0;
 }
 
+/*
+ * Waits until the clock tick has ended in which a missing file was last changed. Another write in
+ * that tick would keep the file's times, so a copy that was read before it would never be replaced.
+ */
+static void tick_wait(const struct sync_list *list)
+{
+	int64_t now_ns = clock_wall_ns(), newest_ns = now_ns - TICK_NS;
+	struct timespec left = {0};
+
+	for (size_t i = 0; i < list->n; i++)
+		if (sync_list_at(list, i)->state == SYNC_MISSING)
+			newest_ns = MAX_OF(newest_ns, sync_list_at(list, i)->changed_ns);
+	/* The sender's clock may be ahead. */
+	left.tv_nsec = MIN_OF(newest_ns, now_ns) - now_ns + TICK_NS;
+	while (left.tv_nsec > 0 && nanosleep(&left, &left) < 0 && errno == EINTR)
+		continue;
+}
+
 static int content_receive(struct receiver *r, struct err *e)
 {
 	size_t n = r->disk.list->n;
 	int rc = space_check(r, e);
 
+	if (r->target->index)
+		tick_wait(r->disk.list);
 	while (rc == 0 && (r->next < n || r->n_transfers > 0)) {
 		/* Requests go out in batches, so that they share writes and wake-ups. */
 		while (rc == 0 && r->next < n && r->n_transfers < LIMIT_SYNC_REQUESTS)

@@ -114,6 +114,12 @@ static void xattrs_read(struct sender *s, const struct sync_file *f, struct sync
 	}
 }
 
+/* Returns nanoseconds. A time after 2262 wraps around, as it does in Go. */
+static int64_t time_to_wire(struct timespec t)
+{
+	return (int64_t)((uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec);
+}
+
 static int stat_fill(struct sender *s, const struct sync_file *f, struct sync_stat *ret,
 		     struct err *e)
 {
@@ -127,15 +133,16 @@ static int stat_fill(struct sender *s, const struct sync_file *f, struct sync_st
 	ret->uid = s->source->owners ? st->st_uid : 0;
 	ret->gid = s->source->owners ? st->st_gid : 0;
 	ret->size = S_ISREG(st->st_mode) ? st->st_size : 0;
-	/* A time after 2262 wraps around, as it does in Go. */
-	ret->mtime_ns = (int64_t)((uint64_t)st->st_mtim.tv_sec * 1000000000u +
-				  (uint64_t)st->st_mtim.tv_nsec);
+	ret->mtime_ns = time_to_wire(st->st_mtim);
 	ret->major = major(st->st_rdev);
 	ret->minor = minor(st->st_rdev);
 	if ((S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && !xattrs_absent(s, f))
 		xattrs_read(s, f, ret);
-	if (S_ISREG(st->st_mode))
+	if (S_ISREG(st->st_mode)) {
 		ret->link = xstrdup(tar_links_note(&s->links, st, ret->path));
+		ret->ctime_ns = time_to_wire(st->st_ctim);
+		ret->inode = (int64_t)st->st_ino;
+	}
 	if (!S_ISLNK(st->st_mode))
 		return 0;
 	n = readlinkat(f->dir, f->name, (char *)s->data, PATH_MAX);

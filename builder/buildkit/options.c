@@ -234,6 +234,9 @@ static void maps_read(const struct strmap *attrs, struct build_request *ret)
 			strmap_set(&ret->contexts, name, attr->value);
 		else if ((name = after(attr->key, "sharedkey:localdir:")))
 			strmap_set(&ret->context_keys, name, attr->value);
+		/* buildx's shared key is the same for all directories of one name. */
+		else if (strcmp(attr->key, "vcs:localdir:context") == 0)
+			strmap_set(&ret->context_keys, "", attr->value);
 	}
 }
 

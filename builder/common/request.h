@@ -48,7 +48,7 @@ struct build_request {
 	char *dockerfile_mount; /* NULL if the Dockerfile is in the context */
 	char *dockerfile;       /* its path there; NULL for "Dockerfile" */
 	struct strmap contexts; /* named contexts, with the values of BuildKit's "context:NAME" */
-	struct strmap context_keys; /* by name, what identifies the directory of a named context */
+	struct strmap context_keys; /* what identifies a context's directory; "" is the main one */
 	MAP_OF(struct build_prior_result) inputs;
 
 	char *target;          /* NULL for the last stage */

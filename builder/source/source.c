@@ -354,8 +354,7 @@ static int open_local(struct build_sources *s, const struct plan_source *source,
 {
 	auto_free char *label =
 		source->name ? xasprintf("context %s", source->name) : xstrdup("internal");
-	const char *key =
-		source->name ? strmap_get(&s->job->request->context_keys, source->name) : NULL;
+	const char *key = strmap_get(&s->job->request->context_keys, str_or_empty(source->name));
 	bool has_ignore = !source->name && s->has_ignore;
 	CLEANUP(strs_done) struct strs ignore = {0};
 	int rc = has_ignore ? 0 : ignore_fetch(s, label, mount, &ignore, e);

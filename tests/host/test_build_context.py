@@ -193,6 +193,25 @@ def test_sends_only_what_changed(daemon, tmp_path, client):
 
 
 @pytest.mark.parametrize("client", CLIENTS)
+def test_notices_a_change_of_a_file_with_a_fixed_date(daemon, tmp_path, client):
+    for version in ("1.0.1", "1.0.2"):
+        write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY version /c/\n", "version": version})
+        os.utime(tmp_path / "version", (MODIFIED, MODIFIED))
+        assert contents(daemon, tmp_path, client=client) == {"version": version}
+    assert cached_steps(build(daemon, tmp_path, client=client)) == {"COPY version /c/"}
+
+
+@needs_git
+@pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
+def test_each_directory_of_a_repository_has_its_own_copy(daemon, tmp_path, client):
+    """A checkout writes many files within one tick of the clock."""
+    commit(tmp_path, {"Dockerfile": COPY_ALL, "a/app/name": "a", "b/app/name": "b"})
+    for name in "ab":
+        os.utime(tmp_path / name / "app/name", ns=(0, MODIFIED * 10**9 + 4_000_000))
+        assert contents(daemon, tmp_path / name / "app", "-f", tmp_path / "Dockerfile", client=client) == {"name": name}
+
+
+@pytest.mark.parametrize("client", CLIENTS)
 def test_ignore_file(daemon, tmp_path, client):
     ignore = "\ufeff# a comment\r\nDockerfile\r\n.dockerignore\r\n**/*.log\r\n/docs\r\n!docs/keep\r\ngrüße"
     write_tree(tmp_path, {"Dockerfile": COPY_ALL, ".dockerignore": ignore, "a.log": "", "d/b.log": "", "d/b": "",

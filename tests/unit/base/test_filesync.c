@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/filesync/list.h"
@@ -166,6 +167,29 @@ static void follows_every_kind_of_change(void **state)
 	}
 }
 
+static void notices_changes_that_keep_the_size_and_time(void **state)
+{
+	static const char *const changes[] = {
+		"echo 1 >f; ln f hard; touch -d 1985-10-26 f",
+		"echo 2 >f; touch -d 1985-10-26 f",
+		"echo 3 >f; touch -d 1985-10-26T00:00:00.5 f",
+		"echo 4 >f; touch -d 1985-10-26T00:00:00.5 f",
+		"mkdir a b; echo 5 >a/f; echo 6 >b/f; touch -r f a/f b/f",
+		"mv a c; mv b a; mv c b",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+		auto_free char *command = xasprintf("cd from; %s", changes[i]);
+
+		shell(command);
+		sync_all();
+	}
+	shell("head -c 100000 /dev/urandom >from/large; touch -d @1 from/large");
+	sync_all();
+	sync_all();
+	assert_true(transferred < 1000);
+}
+
 static void copies_extended_attributes(void **state)
 {
 	char value[8];
@@ -275,6 +299,7 @@ struct script {
 	struct sync_stat list[4];
 	const char *content[4]; /* by ID; a request for NULL ends the call */
 	uint32_t id_error;      /* added to the IDs of DATA packets */
+	int64_t requested_ns;   /* the time of the last request */
 };
 
 static int script_run(struct grpc_call *call, void *arg, struct err *err)
@@ -292,6 +317,7 @@ static int script_run(struct grpc_call *call, void *arg, struct err *err)
 		sync_packet_done(&(struct sync_packet){.data = p.data});
 		if (rc < 0 || p.type == SYNC_FIN)
 			return rc < 0 ? rc : sync_packet_send(call, SYNC_FIN, 0, err);
+		s->requested_ns = clock_wall_ns();
 		content = s->content[p.id];
 		p = (struct sync_packet){SYNC_DATA, NULL, p.id + s->id_error, {(uint8_t *)"?", 1}};
 		if (content)
@@ -344,7 +370,8 @@ static void refuses_invalid_lists(void **state)
 		assert_int_equal(play(&scripts[i]), -EBADMSG);
 		assert_string_equal(listing(), "secret ");
 	}
-	assert_int_equal(play(&(struct script){{ENTRY("f", .size = 1)}, {"1"}, 1}), -EBADMSG);
+	assert_int_equal(play(&(struct script){{ENTRY("f", .size = 1)}, {"1"}, .id_error = 1}),
+			 -EBADMSG);
 }
 
 static void limits_sizes(void **state)
@@ -380,8 +407,9 @@ static void limits_the_list(void **state)
 
 static void resumes_an_interrupted_transfer(void **state)
 {
-	struct script s = {.list = {ENTRY("a", 0644, .size = 1), ENTRY("b", 0644, .size = 2)},
-			   .content = {"1"}};
+	struct script s = {
+		.list = {ENTRY("a", 0644, .size = 1, .mtime_ns = 1), ENTRY("b", 0644, .size = 2)},
+		.content = {"1"}};
 
 	assert_true(play(&s) < 0);
 	assert_string_equal(listing(), "a ");
@@ -393,9 +421,9 @@ static void resumes_an_interrupted_transfer(void **state)
 
 static void requests_a_changing_file_again(void **state)
 {
-	struct script s = {
-		.list = {ENTRY("a", 0644, .size = 2), ENTRY("b", 0644, .link = (char *)"a")},
-		.content = {"grown"}};
+	struct script s = {.list = {ENTRY("a", 0644, .size = 2, .mtime_ns = 1),
+				    ENTRY("b", 0644, .link = (char *)"a")},
+			   .content = {"grown"}};
 
 	assert_ok(play(&s), &e);
 	assert_digest("a", "grown");
@@ -409,6 +437,32 @@ static void requests_a_changing_file_again(void **state)
 	assert_string_equal(shell("cat to/a to/b"), "okok");
 }
 
+static void always_requests_a_file_whose_time_is_a_whole_second(void **state)
+{
+	struct script s = {
+		.list = {ENTRY("coarse", 0644, .size = 1, .mtime_ns = 1, .ctime_ns = NS_PER_SEC),
+			 ENTRY("exact", 0644, .size = 1, .mtime_ns = NS_PER_SEC + 1),
+			 ENTRY("fixed", 0644, .size = 1, .mtime_ns = NS_PER_SEC)},
+		.content = {"1", "2", "3"}};
+
+	assert_ok(play(&s), &e);
+	s.content[0] = s.content[1] = s.content[2] = "4";
+	assert_ok(play(&s), &e);
+	assert_string_equal(shell("cat to/coarse to/exact to/fixed"), "424");
+	assert_digest("fixed", "4");
+}
+
+static void requests_a_file_after_the_tick_of_its_change(void **state)
+{
+	struct script s = {.list = {ENTRY("f", 0644, .size = 1, .mtime_ns = clock_wall_ns())},
+			   .content = {"1"}};
+
+	assert_ok(play(&s), &e);
+	assert_true(s.requested_ns - s.list[0].mtime_ns >= 16 * NS_PER_MS);
+	s.list[0].mtime_ns = INT64_MAX; /* it does not wait for the future */
+	assert_ok(play(&s), &e);
+}
+
 #define CASE(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -417,6 +471,7 @@ int main(void)
 		CASE(copies_every_kind_of_file),
 		CASE(sends_only_what_changed),
 		CASE(follows_every_kind_of_change),
+		CASE(notices_changes_that_keep_the_size_and_time),
 		CASE(copies_extended_attributes),
 		CASE(sends_many_files),
 		CASE(applies_filters),
@@ -429,6 +484,8 @@ int main(void)
 		CASE(limits_the_list),
 		CASE(resumes_an_interrupted_transfer),
 		CASE(requests_a_changing_file_again),
+		CASE(always_requests_a_file_whose_time_is_a_whole_second),
+		CASE(requests_a_file_after_the_tick_of_its_change),
 	};
 
 	return RUN_TESTS(tests);
