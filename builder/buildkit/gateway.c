@@ -19,10 +19,10 @@ static const char *const gateway_caps[] = {
 /*
  * buildx silently drops a cache whose type is not announced, and so the user would get no warning
  * that we skip it. Without "exporter.image.attestations", it does not ask for provenance by
- * default.
+ * default. It needs "gc.freespacefilter" to prune with --max-used-space and --min-free-space.
  */
-static const char *const llb_caps[] = {"exporter.multiple", "cache.gha", "cache.s3",
-				       "cache.azblob"};
+static const char *const llb_caps[] = {"exporter.multiple", "cache.gha", "cache.s3", "cache.azblob",
+				       "gc.freespacefilter"};
 
 /* What buildx needs to read a URL through LLB. It reports our reason if they are disabled. */
 static const char *const disabled_llb_caps[] = {

@@ -285,6 +285,17 @@ def test_the_cache_is_listed_and_pruned(daemon, client, tmp_path, unique):
     assert not listed()
 
 
+@pytest.mark.peers
+def test_buildx_prunes_to_a_size(daemon, tmp_path, unique):
+    def prune(limit):
+        return command(daemon, "buildx-newest", "builder", "prune", "-f", "--verbose", limit)
+
+    write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\nRUN echo {unique} >/id\n"})
+    build(daemon, tmp_path, "-o", "type=cacheonly")
+    assert unique not in prune("--min-free-space=1") + prune("--max-used-space=1TB")
+    assert unique in prune("--max-used-space=1")
+
+
 @pytest.mark.parametrize("how", ["interrupted", "killed", "daemon stops"])
 def test_a_build_ends_with_its_client_or_the_daemon(daemon, client, tmp_path, unique, how):
     write_tree(tmp_path, {"Dockerfile": f"FROM {IMAGE}\nRUN echo started-$((1+1)); sleep 1000; : {unique}\n"})
