@@ -5,6 +5,7 @@
 
 #include "base/limits/image.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/value/image_ref.h"
 
 /* Reads one possibly escaped character of a class. Returns NULL if the pattern ends there. */
@@ -116,8 +117,13 @@ static bool pattern_match(const char *p, const char *s)
 int image_ref_match(const struct image_ref *ref, const char *pattern, struct err *e)
 {
 	auto_free char *name = image_ref_familiar_name(ref), *text = image_ref_familiar(ref);
+	auto_free char *full_name = image_ref_name(ref), *full_text = image_ref_text(ref);
 
 	if (strlen(pattern) > LIMIT_IMAGE_REF || !pattern_valid(pattern))
 		return err_set(e, -EINVAL, "the pattern \"%.200s\" is malformed", pattern);
-	return pattern_match(pattern, text) || pattern_match(pattern, name);
+	if (pattern_match(pattern, text) || pattern_match(pattern, name))
+		return 1;
+	/* A wildcard must not match the default registry: scripts remove what they list. */
+	return str_has_prefix(pattern, "docker.io/") &&
+	       (pattern_match(pattern, full_text) || pattern_match(pattern, full_name));
 }
