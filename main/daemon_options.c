@@ -322,17 +322,20 @@ static void mirrors_complete(struct strs *mirrors)
 	}
 }
 
-/* Accepts ADDRESS:PORT without a scheme, as dockerd does. */
+/* Accepts ADDRESS:PORT without a scheme, and drops repetitions, as dockerd does. */
 static void hosts_complete(struct strs *hosts)
 {
-	for (size_t i = 0; i < hosts->n; i++) {
-		char *given = hosts->v[i];
+	struct strs unique = {0};
 
-		if (!strchr(given, ':') || strchr(given, '/'))
-			continue;
-		hosts->v[i] = xasprintf("tcp://%s", given);
-		free(given);
+	STRS_EACH (given, hosts) {
+		bool bare = strchr(given, ':') && !strchr(given, '/');
+		auto_free char *url = xasprintf("%s%s", bare ? "tcp://" : "", given);
+
+		if (!strs_has(&unique, url))
+			strs_add(&unique, url);
 	}
+	strs_done(hosts);
+	*hosts = unique;
 }
 
 /*

@@ -202,6 +202,11 @@ def test_the_directory_of_the_default_socket_is_created(daemon):
     assert pathlib.Path(f"/proc/{daemon.process.pid}/root/run/shoal/shoal.sock").is_socket()
 
 
+def test_a_repeated_host_is_served_once(daemon):
+    daemon.start(*daemon.command()[-2:])
+    assert daemon.get("/_ping")[0] == 200
+
+
 def test_the_feature_cdi_can_be_turned_off(daemon):
     (daemon.dir / "daemon.json").write_text(json.dumps({"features": {"cdi": False}}))
     daemon.start("--config-file", str(daemon.dir / "daemon.json"), "--cdi-spec-dir=/opt/cdi")
