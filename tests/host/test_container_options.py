@@ -58,6 +58,11 @@ def test_dockerenv_and_mtab_exist_and_are_no_changes(daemon, name):
     assert not {".dockerenv", "etc/mtab"} & set(layer_names(daemon, image))
 
 
+def test_diff_lists_their_removal(daemon, name):
+    daemon.docker("run", "--name", name, IMAGE, "rm", "/.dockerenv", "/etc/mtab")
+    assert daemon.docker("diff", name).splitlines() == ["D /.dockerenv", "C /etc", "D /etc/mtab"]
+
+
 def test_an_image_does_not_hide_them(daemon, name):
     daemon.docker("run", "--name", name, IMAGE, "sh", "-c", "rm /.dockerenv /etc/mtab; touch /etc/mtab")
     image = daemon.docker("commit", name)

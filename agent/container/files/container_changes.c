@@ -2,6 +2,7 @@
  * Lists a container's filesystem changes, in one walk of its writable layer.
  */
 #include "agent/container/files/container_walk.h"
+#include "agent/container/mounts/container_init_layer.h"
 #include "agent/engine/engine_sizes.h"
 #include "base/limits/engine.h"
 
@@ -37,9 +38,14 @@ static void comparison_end(struct comparison *c)
 static void compare_run(struct job *j)
 {
 	struct comparison *c = container_of(j, struct comparison, walk.job);
+	auto_free char *init_layer = container_init_layer_ensure(c->walk.engine, &j->err);
 
+	if (!init_layer) {
+		j->status = j->err.code;
+		return;
+	}
 	j->status = snapshot_changes(c->walk.engine->images, c->id, container_mount_points,
-				     LIMIT_CHANGES, &c->changes, &j->err);
+				     init_layer, LIMIT_CHANGES, &c->changes, &j->err);
 }
 
 static void compare_done(struct job *j)

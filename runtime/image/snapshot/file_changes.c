@@ -20,9 +20,11 @@
 #include "runtime/image/snapshot/snapshot.h"
 #include "runtime/image/layer/tree_impl.h"
 
+#define LOWERS_MAX (LIMIT_IMAGE_LAYERS + 1) /* with the init layer */
+
 /* One open directory for each layer, topmost first. */
 struct layers {
-	int fd[LIMIT_IMAGE_LAYERS];
+	int fd[LOWERS_MAX];
 	size_t n;
 };
 
@@ -41,7 +43,7 @@ struct changes {
  * The indexes of the layers that contribute to a directory, down to the first that hides the rest.
  */
 struct view {
-	unsigned char layer[LIMIT_IMAGE_LAYERS];
+	unsigned char layer[LOWERS_MAX];
 	size_t n;
 };
 
@@ -341,7 +343,7 @@ static int changes_open(struct changes *c, struct view *v, struct err *e)
 	STRS_EACH (lower, c->lowers) {
 		int fd = -1;
 
-		if (v->n == LIMIT_IMAGE_LAYERS)
+		if (v->n == LOWERS_MAX)
 			return err_set(e, -E2BIG, "the image has more than %d layers",
 				       LIMIT_IMAGE_LAYERS);
 		fd = open(lower, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -355,8 +357,8 @@ static int changes_open(struct changes *c, struct view *v, struct err *e)
 }
 
 int snapshot_changes(struct image_store *store, const char *container_id,
-		     const char *const *mount_points, size_t files_max, struct buf *ret,
-		     struct err *e)
+		     const char *const *mount_points, const char *init_layer, size_t files_max,
+		     struct buf *ret, struct err *e)
 {
 	struct snapshot s;
 	struct view v = {.n = 0};
@@ -371,6 +373,8 @@ int snapshot_changes(struct image_store *store, const char *container_id,
 	if (rc < 0)
 		return rc;
 	c.upper = s.upper;
+	if (init_layer)
+		snapshot_add_init_layer(&s.lowers, init_layer);
 	rc = changes_open(&c, &v, e);
 	if (rc == 0)
 		rc = walk(&c, &v, 0, false, e);

@@ -93,7 +93,7 @@ static void assert_changes(const char *want)
 	struct file_change c;
 	size_t at = 0;
 
-	assert_ok(snapshot_changes(box.store, C1, made, 1000, &all, &e), &e);
+	assert_ok(snapshot_changes(box.store, C1, made, NULL, 1000, &all, &e), &e);
 	while (file_changes_next(&all, &at, &c))
 		(void)buf_addf(&text, "%s%c %s", text.len ? "," : "", "CAD"[c.kind], c.path);
 	assert_string_equal(buf_text(&text), want);
@@ -213,7 +213,7 @@ static int changes_status(size_t files, size_t room, struct err *e)
 	auto_buf all = BUF_INIT(room);
 
 	*e = ERR_INIT;
-	return snapshot_changes(box.store, C1, made, files, &all, e);
+	return snapshot_changes(box.store, C1, made, NULL, files, &all, e);
 }
 
 static void depth_and_length_are_bounded(void **state)
@@ -278,21 +278,21 @@ static void names_are_bounded_in_all(void **state)
 	deep = openat(box.upper, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	assert_true(deep >= 0);
 	put_deep(deep, 0, 2);
-	assert_ok(snapshot_changes(box.store, C1, made, 1u << 17, &all, &e), &e);
+	assert_ok(snapshot_changes(box.store, C1, made, NULL, 1u << 17, &all, &e), &e);
 	each = all.len;
 	put_deep(deep, 2, 3);
 	buf_reset(&all);
-	assert_ok(snapshot_changes(box.store, C1, made, 1u << 17, &all, &e), &e);
+	assert_ok(snapshot_changes(box.store, C1, made, NULL, 1u << 17, &all, &e), &e);
 	each = all.len - each;
 	assert_in_range(each, 19 * sizeof name, 19 * sizeof name + 32);
 	most = 3 + (LIMIT_CHANGES_TEXT - all.len) / each;
 	put_deep(deep, 3, most);
 	buf_reset(&all);
-	assert_ok(snapshot_changes(box.store, C1, made, 1u << 17, &all, &e), &e);
+	assert_ok(snapshot_changes(box.store, C1, made, NULL, 1u << 17, &all, &e), &e);
 	assert_in_range(all.len, LIMIT_CHANGES_TEXT - each, LIMIT_CHANGES_TEXT);
 	put_deep(deep, most, most + 1);
 	buf_reset(&all);
-	assert_int_equal(snapshot_changes(box.store, C1, made, 1u << 17, &all, &e), -E2BIG);
+	assert_int_equal(snapshot_changes(box.store, C1, made, NULL, 1u << 17, &all, &e), -E2BIG);
 	assert_non_null(strstr(e.msg, "exceed 134217728 bytes"));
 	buf_done(&all);
 	box_done();
@@ -325,9 +325,9 @@ static void a_container_that_is_not_there(void **state)
 
 	skip_unless_privileged();
 	box_init();
-	assert_int_equal(snapshot_changes(box.store, "2222", made, 1000, &all, &e), -EINVAL);
+	assert_int_equal(snapshot_changes(box.store, "2222", made, NULL, 1000, &all, &e), -EINVAL);
 	assert_ok(snapshot_remove(box.store, C1, &e), &e);
-	assert_int_equal(snapshot_changes(box.store, C1, made, 1000, &all, &e), -ENOENT);
+	assert_int_equal(snapshot_changes(box.store, C1, made, NULL, 1000, &all, &e), -ENOENT);
 	box_done();
 }
 
