@@ -1,7 +1,9 @@
 """A mount never has more rights than its source."""
 
+import json
 import subprocess
 
+import apilib
 import needs
 import pytest
 from enginelib import IMAGE
@@ -61,6 +63,14 @@ def test_a_container_keeps_the_restrictions_of_the_source(daemon, source, flags)
 
 
 @pytest.mark.docker_cli(26)
+def test_a_read_only_bind_covers_its_submounts_in_an_old_api_version(daemon, tree):
+    config = {"Image": IMAGE, "Cmd": ["sh", "-c", SHOW],
+              "HostConfig": {"NetworkMode": "none", "Binds": [f"{tree}:/m:ro"]}}
+    created = json.loads(apilib.request(daemon, "POST", "/v1.43/containers/create", config).data)["Id"]
+    assert restrictions(daemon.docker("start", "--attach", created)) == [{"ro"}, {"ro"}]
+    daemon.docker("rm", created)
+
+
 def test_the_restrictions_of_a_volume_reach_all_its_users(daemon, tree, name):
     daemon.docker("volume", "create", "-o", "type=none", "-o", f"device={tree}", "-o",
                   "o=rbind," + ",".join(RESTRICTIONS), name)
