@@ -1,7 +1,8 @@
 /*
  * `swarm leave`.
  *
- * Leave stops the node's tasks, gives up its vote and deletes its logs and its swarm state.
+ * Leave stops the node's tasks, gives up its vote and deletes its logs, its swarm state and the
+ * swarm's networks.
  *
  * It first waits for a pending demotion. `node demote` returns once the new role is committed. The
  * node then still needs a certificate and restarts its components, and a leave would be refused in
@@ -11,6 +12,7 @@
 
 #include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_overlay.h"
 #include "agent/engine/engine_shipped.h"
 #include "base/file_guard.h"
 #include "base/limits/swarm/leave.h"
@@ -33,19 +35,47 @@ struct leave_wait {
 	void *done_arg;
 };
 
-static void leave_archive_dropped(void *arg)
-{
-	struct swarm *s = arg;
-	struct err e = ERR_INIT;
-	int rc = swarm_state_remove(s->dir, &e);
+/* The last step of a leave, which waits until the names and subnets of its networks are free. */
+struct leave_end {
+	struct swarm *swarm;
+	struct world_timer timer;
+	uint64_t deadline_ms;
+	int status; /* of the removal of the swarm's state */
+	struct err err;
+};
 
-	swarm_agent_forget(s);
+static void leave_end_poll(struct world_timer *t)
+{
+	struct leave_end *end = container_of(t, struct leave_end, timer);
+	struct swarm *s = end->swarm;
+
+	if (!s->closed && engine_overlay_is_removing(s->config.engine) &&
+	    world_mono_ms(&s->world) < end->deadline_ms) {
+		world_timer_start(&s->world, t, LEAVE_POLL_MS);
+		return;
+	}
 	swarm_state_done(&s->state);
 	s->error = s->damage = ERR_INIT;
 	swarm_rival_forget(s);
 	log_info("this node has left its swarm");
 	if (swarm_busy_end(s, SWARM_ON_NO_STATE))
-		swarm_complete(s, rc, &e);
+		swarm_complete(s, end->status, &end->err);
+	free(end);
+}
+
+static void leave_archive_dropped(void *arg)
+{
+	struct swarm *s = arg;
+	struct leave_end *end = xmalloc(sizeof *end);
+
+	*end = (struct leave_end){
+		.swarm = s,
+		.timer.fire = leave_end_poll,
+		.deadline_ms = world_mono_ms(&s->world) + LIMIT_LEAVE_NETWORKS_MS,
+	};
+	end->status = swarm_state_remove(s->dir, &end->err);
+	swarm_agent_forget(s);
+	leave_end_poll(&end->timer);
 }
 
 static void leave_stopped(void *arg)

@@ -15,6 +15,8 @@ void engine_overlay_node(struct engine *engine, const char *data_addr, uint16_t 
 void engine_overlay_self(struct engine *engine, const char *node);
 void engine_overlay_set(struct engine *engine, const struct network *n);
 void engine_overlay_gone(struct engine *engine, const char *id);
+/* Returns whether the removal of a network by engine_overlay_gone() is still in progress. */
+bool engine_overlay_is_removing(struct engine *engine);
 /*
  * Prepares for the withdrawal of this node's tasks at a shutdown. Stores the peer tables one last
  * time, so that they still list them after a reboot, and keeps them reachable for one another.

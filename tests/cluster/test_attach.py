@@ -171,8 +171,10 @@ def test_daemons_and_hosts_die(swarm, net):
 def test_nodes_leave_and_are_removed(swarm, net):
     run(swarm, "w1", "leaves", "--network", net, "--ip", "10.77.0.9")
     run(swarm, "w2", "removed", "--network", net, "--ip", "10.77.0.10")
-    docker(swarm, "w1", "swarm", "leave")
-    wait_for("it is disconnected", lambda: not docker(swarm, "w1", "exec", "leaves", "ip", "route"))
+    swarm.ask("w1", "POST", "/swarm/leave")
+    assert not swarm.get("w1", '/networks?filters={"scope":["swarm"]}')
+    swarm.ask("w1", "POST", "/networks/create", {"Name": net})
+    assert not docker(swarm, "w1", "exec", "leaves", "ip", "route")
     docker(swarm, "m1", "node", "rm", "--force", swarm.node_id("w2"))
     wait_members(swarm, net)
     for address in ("10.77.0.9", "10.77.0.10"):

@@ -131,6 +131,17 @@ void engine_overlay_gone(struct engine *engine, const char *id)
 	overlay_settle(net);
 }
 
+bool engine_overlay_is_removing(struct engine *engine)
+{
+	for (const struct engine_network_live *net = engine_networks_of(engine)->nets; net;
+	     net = net->hh.next)
+		/* An overlay first waits until its containers are disconnected. */
+		if (strcmp(net->pub.scope, "swarm") == 0 && !net->assigned &&
+		    (net->state == NETWORK_REMOVING || hostnet_is(net, "overlay")))
+			return true;
+	return false;
+}
+
 /* Tables */
 
 int engine_overlay_peers(struct engine *engine, const struct session_peers *p)

@@ -131,6 +131,11 @@ const struct engine_network **engine_networks(struct engine *e, size_t *ret_n)
 	return NULL;
 }
 
+bool engine_overlay_is_removing(struct engine *e)
+{
+	return false;
+}
+
 void engine_encryption_attach(struct engine *e, void (*changed)(void *arg),
 			      bool (*may_save)(void *arg), void *arg)
 {
