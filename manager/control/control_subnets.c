@@ -8,6 +8,7 @@
 #include "base/addr.h"
 #include "manager/access/access.h"
 #include "manager/store/store_index.h"
+#include "model/allocation/default_pools.h"
 #include "model/allocation/ipam.h"
 
 static int subnets_mtu_check(const struct network_spec *s, struct err *e)
@@ -27,11 +28,11 @@ static int subnets_mtu_check(const struct network_spec *s, struct err *e)
 	return 0;
 }
 
-/* Parses the pool's subnet. Returns false if it is unset or belongs to a disabled family. */
+/* Parses the pool's subnet. Returns false if it is unset, only a size, or of a disabled family. */
 static bool subnet_in_effect(const struct network_spec *s, const struct ipam_pool *config,
 			     struct net_prefix *ret)
 {
-	return net_prefix_parse(config->subnet, ret) == 0 &&
+	return net_prefix_parse(config->subnet, ret) == 0 && ipam_pool_requested_len(config) < 0 &&
 	       network_spec_has_family(s, ret->ip.family);
 }
 
@@ -95,12 +96,33 @@ static int subnet_free_check(const struct control *c, const struct ipam_pool *co
 	return rc;
 }
 
+/* Checks a request for a subnet with the prefix length `len`. */
+static int subnet_size_check(const struct control *c, const struct network_spec *s,
+			     const struct ipam_pool *config, int len, struct err *e)
+{
+	struct default_pools pools;
+	int rc = ipam_pool_check(config, e);
+
+	if (rc < 0)
+		return rc;
+	default_pools_of(store_cluster(c->view), ipam_pool_family(config, s), &pools);
+	for (size_t i = 0; i < pools.n; i++)
+		if (pools.v[i].len <= len)
+			return ipam_pool_capacity_check(config, e);
+	return err_set(e, -EINVAL,
+		       "the swarm's address pools are too small for a /%d: request a smaller "
+		       "subnet, or specify its address",
+		       len);
+}
+
 static int subnet_named_check(const struct control *c, const struct network_spec *s,
 			      const struct ipam_pool *config, struct err *e)
 {
 	struct net_prefix mine;
-	int rc;
+	int len = ipam_pool_requested_len(config), rc;
 
+	if (len >= 0)
+		return subnet_size_check(c, s, config, len, e);
 	if (!subnet_in_effect(s, config, &mine))
 		return ipam_pool_check(config, e);
 	rc = ipam_pool_capacity_check(config, e);

@@ -368,11 +368,28 @@ int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 	return 0;
 }
 
+int ipam_pool_requested_len(const struct ipam_pool *config)
+{
+	struct net_prefix p;
+
+	if (net_prefix_parse(config->subnet, &p) < 0 ||
+	    !net_ip_equal(&p.ip, &(struct net_ip){.family = p.ip.family}))
+		return -1;
+	return p.len;
+}
+
 int ipam_pool_check(const struct ipam_pool *config, struct err *e)
 {
 	struct addr_pool *p = NULL;
-	int rc = addr_pool_of(&p, config, NULL, e);
+	int rc;
 
+	if (ipam_pool_requested_len(config) >= 0 &&
+	    (str_is_set(config->gateway) || str_is_set(config->range) || config->aux.n))
+		return err_set(e, -EINVAL,
+			       "subnet %s is chosen from the address pools, so it cannot have a "
+			       "gateway, range or auxiliary address: specify the subnet's address",
+			       config->subnet);
+	rc = addr_pool_of(&p, config, NULL, e);
 	if (rc == 0)
 		addr_pool_free(p);
 	return rc;

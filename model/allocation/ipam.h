@@ -54,7 +54,12 @@ struct addr_pool_status addr_pool_status(const struct addr_pool *p);
  */
 int addr_pool_of(struct addr_pool **ret, const struct ipam_pool *config,
 		 struct net_prefix *ret_gateway, struct err *e);
-/* Validates `config` as addr_pool_of() does. */
+/*
+ * Returns the prefix length if `config` requests only a size, with an unspecified address as in
+ * 0.0.0.0/24 or ::/96. Otherwise returns -1.
+ */
+int ipam_pool_requested_len(const struct ipam_pool *config);
+/* Validates `config` as addr_pool_of() does. A request for a size can name no address. */
 int ipam_pool_check(const struct ipam_pool *config, struct err *e);
 /* Validates `config`, and checks that it leaves at least one address for a container. */
 int ipam_pool_capacity_check(const struct ipam_pool *config, struct err *e);

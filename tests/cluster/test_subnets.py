@@ -4,7 +4,7 @@ import ipaddress
 import itertools
 
 import pytest
-from recoverylib import join, succeed
+from recoverylib import join, shoal, succeed
 from trafficlib import answering, host, node_address, run
 from waiting import assert_stays, wait_for
 
@@ -61,3 +61,19 @@ def test_a_configured_pool_avoids_a_nodes_bridge_but_may_lie_in_a_wider_route(ma
     succeed(swarm, "m1", "network", "create", "--subnet=10.200.129.0/24", "local")
     succeed(swarm, "m1", "swarm", "init", "--default-addr-pool=10.200.128.0/20")
     assert str(next_subnet(swarm)) == "10.200.130.0/24"
+
+
+def test_the_unspecified_address_requests_a_size(make_cluster):
+    swarm = make_cluster(1, 0)
+    create = ("network", "create", "--driver=overlay")
+    seen = []
+    for name in ("one", "two"):
+        succeed(swarm, "m1", *create, "--subnet=0.0.0.0/22", "--ipv6", "--subnet=::/96", name)
+        subnet_of(swarm, name)
+        seen += [ipaddress.ip_network(c["Subnet"]) for c in swarm.get("m1", f"/networks/{name}")["IPAM"]["Config"]]
+    assert [subnet.prefixlen for subnet in seen] == [22, 96, 22, 96] and len(set(seen)) == 4
+    assert all(lies_in(subnet, "10.248.0.0/13" if subnet.version == 4 else "fd00::/8") for subnet in seen)
+    answering(swarm, "web", 1, ["one"])
+    for flags, text in ((["--subnet=0.0.0.0/4"], "too small for a /4"), (["--subnet=0.0.0.0/32"], "no address left"),
+                        (["--subnet=0.0.0.0/24", "--gateway=0.0.0.1"], "cannot have a gateway")):
+        assert text in shoal(swarm, "m1", *create, *flags, "refused").stdout

@@ -1,6 +1,7 @@
 """The options of bridge networks, their subnets, and the daemon's settings for both."""
 
 import contextlib
+import ipaddress
 import json
 import re
 import subprocess
@@ -334,6 +335,21 @@ def test_without_ip6tables_and_with_another_gateway(site):
         assert box.seen_as(FAR[6]) == box.ip[6] and site.far.seen_as(box.ip[6], 81) and site.far.seen_as(HOST[6], 8080)
         assert site.far.is_kept_from(box.ip[4], 81) and other.is_kept_from(box.ip[6], 81)
         assert "via 10.8.0.254 " in site.box("bridge").sh("ip route show default")
+
+
+def test_the_unspecified_address_requests_a_size(site):
+    seen = []
+    for _ in range(2):
+        network = site.network("--subnet=0.0.0.0/24", "--ipv6", "--subnet=::/96")
+        seen += [ipaddress.ip_network(c["Subnet"]) for c in site.inspect(network)["IPAM"]["Config"]]
+    assert [subnet.prefixlen for subnet in seen] == [24, 96, 24, 96] and len(set(seen)) == 4
+    assert all(subnet.is_private and int(subnet.network_address) for subnet in seen)
+    addresses = site.box(network).sh("ip address show eth0")
+    assert f" {seen[2][2]}/24 " in addresses and f" {seen[3][2]}/96 " in addresses
+    for flags, text in ((["--subnet=0.0.0.0/8"], "have no free /8"), (["--ipv6", "--subnet=::/32"], "no free /32"),
+                        (["--subnet=0.0.0.0/32"], "no address left"),
+                        (["--subnet=0.0.0.0/24", "--gateway=0.0.0.1"], "cannot have a gateway")):
+        assert text in site.refusal("network", "create", *flags, "n")
 
 
 @pytest.mark.slow

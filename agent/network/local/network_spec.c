@@ -102,7 +102,7 @@ static int pools_check(const struct network_spec *spec, struct err *e)
 				       "most one per address family, or use macvlan or ipvlan");
 		for (const struct ipam_pool *q = spec->ipam.config.v; q < p; q++)
 			if (net_prefix_parse(str_or_empty(q->subnet), &other) == 0 &&
-			    net_prefix_overlap(&subnet, &other))
+			    ipam_pool_requested_len(q) < 0 && net_prefix_overlap(&subnet, &other))
 				return err_set(e, -EINVAL,
 					       "the subnets %s and %s overlap: remove one of them",
 					       q->subnet, p->subnet);

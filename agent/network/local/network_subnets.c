@@ -10,8 +10,12 @@
 #include "agent/network/local/network_defaults.h"
 #include "agent/network/state/hostnet.h"
 
-/* Returns `host` plus the subnets of all other networks. The caller frees the array. */
+/*
+ * Returns `host` plus the subnets of all other networks. Unless `pool` is NULL, it adds those of
+ * the network's other pools. The caller frees the array.
+ */
 static struct net_prefix *network_subnets_taken(const struct engine_network_live *net,
+						const struct ipam_pool *pool,
 						const struct net_prefix *host, size_t n_host,
 						size_t *ret_n)
 {
@@ -22,41 +26,43 @@ static struct net_prefix *network_subnets_taken(const struct engine_network_live
 	for (size_t i = 0; i < n_host; i++)
 		*LIST_ADD(&list) = host[i];
 	for (o = net->nets->nets; o; o = o->hh.next)
-		if (o != net && !o->pub.spec.config_only)
+		if ((o != net || pool) && !o->pub.spec.config_only)
 			LIST_EACH (c, &o->pub.ipam.config)
-				if (c->subnet && net_prefix_parse(c->subnet, &p) == 0 &&
+				if (c != pool && c->subnet &&
+				    net_prefix_parse(c->subnet, &p) == 0 &&
 				    network_spec_has_family(&o->pub.spec, p.ip.family))
 					*LIST_ADD(&list) = net_prefix_subnet(&p);
 	*ret_n = list.n;
 	return list.v;
 }
 
-/* Chooses an IPv4 subnet from Docker's default local pools. */
-static bool network_subnet_choose(struct net_prefix *taken, size_t n, struct net_prefix *ret)
+/* Chooses an IPv4 subnet from Docker's default local pools. `len` is as below. */
+static bool network_subnet_choose(int len, struct net_prefix *taken, size_t n,
+				  struct net_prefix *ret)
 {
 	struct net_prefix wide[15], narrow = {.ip = {AF_INET, {192, 168}}, .len = 16};
 
 	for (size_t i = 0; i < ARRAY_LEN(wide); i++)
 		wide[i] = (struct net_prefix){.ip = {AF_INET, {172, (uint8_t)(17 + i)}}, .len = 16};
-	return subnet_next(wide, ARRAY_LEN(wide), 16, taken, n, NULL, ret) ||
-	       subnet_next(&narrow, 1, 20, taken, n, NULL, ret);
+	return subnet_next(wide, ARRAY_LEN(wide), len < 0 ? 16 : (uint8_t)len, taken, n, NULL,
+			   ret) ||
+	       subnet_next(&narrow, 1, len < 0 ? 20 : (uint8_t)len, taken, n, NULL, ret);
 }
 
-/* Returns a unique local /64 (RFC 4193) with 40 random bits. */
-static struct net_prefix subnet6_choose(void)
+/* Chooses the start of a unique local /48 (RFC 4193) with 40 random bits. `len` is as below. */
+static bool subnet6_choose(int len, struct net_prefix *ret)
 {
-	struct net_prefix p = {.ip = {AF_INET6, {0xfd}}, .len = 64};
-
-	random_bytes(p.ip.b + 1, 5);
-	return p;
+	*ret = (struct net_prefix){.ip = {AF_INET6, {0xfd}}, .len = len < 0 ? 64 : (uint8_t)len};
+	random_bytes(ret->ip.b + 1, 5);
+	return ret->len >= 48;
 }
 
 /*
  * Finds a free subnet in the configured pools of this family, or else in the built-in pools if none
- * are configured.
+ * are configured. `len` is its prefix length, or -1 for each pool's own.
  */
-static bool subnet_free_find(struct engine *engine, uint8_t family, struct net_prefix *taken,
-			     size_t n, struct net_prefix *ret)
+static bool subnet_free_find(struct engine *engine, uint8_t family, int len,
+			     struct net_prefix *taken, size_t n, struct net_prefix *ret)
 {
 	bool given = false;
 
@@ -66,38 +72,57 @@ static bool subnet_free_find(struct engine *engine, uint8_t family, struct net_p
 
 		if (network_config_pool(text, &base, &size, NULL) < 0 || base.ip.family != family)
 			continue;
-		if (subnet_next(&base, 1, size, taken, n, NULL, ret))
+		if (subnet_next(&base, 1, len < 0 ? size : (uint8_t)len, taken, n, NULL, ret))
 			return true;
 		given = true;
 	}
 	if (given)
 		return false;
-	if (family == AF_INET)
-		return network_subnet_choose(taken, n, ret);
-	*ret = subnet6_choose();
-	return true;
+	return family == AF_INET ? network_subnet_choose(len, taken, n, ret)
+				 : subnet6_choose(len, ret);
+}
+
+/* Chooses the subnet of one of the network's pools, which has none or only a size. */
+static int pool_fill(struct engine_network_live *net, struct ipam_pool *pool, uint8_t family,
+		     const struct net_prefix *host, size_t n_host, struct err *e)
+{
+	int len = ipam_pool_requested_len(pool);
+	char text[NET_PREFIX_TEXT];
+	struct net_prefix p;
+	size_t n;
+	auto_free struct net_prefix *taken = network_subnets_taken(net, pool, host, n_host, &n);
+
+	if (subnet_free_find(net->nets->engine, family, len, taken, n, &p)) {
+		str_set(&pool->subnet, net_prefix_format(&p, text));
+		return 0;
+	}
+	if (len >= 0)
+		return err_set(e, -ENOSPC,
+			       "the address pools have no free /%d: request a smaller subnet, or "
+			       "specify its address",
+			       len);
+	return err_set(e, -ENOSPC,
+		       "all predefined address pools have been fully subnetted; remove unused "
+		       "networks, or choose a subnet with --subnet");
 }
 
 static int family_fill(struct engine_network_live *net, uint8_t family,
 		       const struct net_prefix *host, size_t n_host, struct err *e)
 {
-	auto_free struct net_prefix *taken = NULL;
-	char text[NET_PREFIX_TEXT];
-	struct net_prefix p;
-	size_t n;
+	bool found = false;
+	int rc = 0;
 
 	if (!network_spec_has_family(&net->pub.spec, family))
 		return 0;
-	LIST_EACH (c, &net->pub.ipam.config)
-		if (ipam_pool_family(c, &net->pub.spec) == family)
-			return 0;
-	taken = network_subnets_taken(net, host, n_host, &n);
-	if (!subnet_free_find(net->nets->engine, family, taken, n, &p))
-		return err_set(e, -ENOSPC,
-			       "all predefined address pools have been fully subnetted; remove "
-			       "unused networks, or choose a subnet with --subnet");
-	str_set(&LIST_ADD(&net->pub.ipam.config)->subnet, net_prefix_format(&p, text));
-	return 0;
+	LIST_EACH (c, &net->pub.ipam.config) {
+		if (ipam_pool_family(c, &net->pub.spec) != family)
+			continue;
+		found = true;
+		if (rc == 0 && ipam_pool_requested_len(c) >= 0)
+			rc = pool_fill(net, c, family, host, n_host, e);
+	}
+	return found ? rc
+		     : pool_fill(net, LIST_ADD(&net->pub.ipam.config), family, host, n_host, e);
 }
 
 static int overlap_check(const struct engine_network_live *net, struct err *e)
@@ -106,7 +131,7 @@ static int overlap_check(const struct engine_network_live *net, struct err *e)
 	size_t n;
 	int rc = 0;
 
-	taken = network_subnets_taken(net, NULL, 0, &n);
+	taken = network_subnets_taken(net, NULL, NULL, 0, &n);
 	LIST_EACH (c, &net->pub.ipam.config)
 		for (size_t i = 0; i < n && rc == 0; i++)
 			if (net_prefix_parse(c->subnet, &p) == 0 &&

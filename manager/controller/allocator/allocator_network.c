@@ -233,9 +233,12 @@ static bool subnet_is_excluded(const struct alloc_excluded *x, const struct net_
 		if (net_prefix_parse(x->ingress->ipam.config.v[i].subnet, ret) == 0 &&
 		    net_prefix_overlap(ret, subnet))
 			return true;
+	if (x->first && net_prefix_overlap(x->first, subnet)) {
+		*ret = *x->first;
+		return true;
+	}
 	*ret = *subnet;
-	return (x->first && net_prefix_overlap(x->first, subnet)) ||
-	       (x->store && store_range_count(x->store, &nodes) > 0);
+	return x->store && store_range_count(x->store, &nodes) > 0;
 }
 
 /*
@@ -292,12 +295,13 @@ static const struct net_prefix *alloc_subnet_last(const struct controller_alloca
 }
 
 /*
- * Chooses a free subnet from the default pools. The first subnet, the movable subnets of the
- * ingress network, and subnets that contain a node's address are used only as a last resort.
+ * Chooses a free subnet from the default pools, of their default size if `requested_len` is -1.
+ * The first subnet, the movable subnets of the ingress network, and subnets that contain a node's
+ * address are used only as a last resort.
  */
 static int alloc_network_subnet_choose(struct controller_allocator *c, const struct store *s,
-				       bool ingress, uint8_t family, struct net_prefix *ret,
-				       struct err *e)
+				       bool ingress, uint8_t family, int requested_len,
+				       struct net_prefix *ret, struct err *e)
 {
 	const struct net_prefix *after = ingress ? NULL : alloc_subnet_last(c, family);
 	struct alloc_excluded excluded = {.store = s, .ingress = store_network(s, c->ingress)};
@@ -309,6 +313,8 @@ static int alloc_network_subnet_choose(struct controller_allocator *c, const str
 	first = (struct net_prefix){pools.v[0].ip, pools.len};
 	if (!ingress)
 		excluded.first = &first;
+	if (requested_len >= 0)
+		pools.len = (uint8_t)requested_len;
 	if (subnet_allowed_next(c, &excluded, &pools, pools.len, after, ret) ||
 	    subnet_allowed_next(c, &(struct alloc_excluded){0}, &pools, pools.len, after, ret))
 		return 0;
@@ -385,12 +391,12 @@ static int pool_fill(struct controller_allocator *c, const struct store *s,
 {
 	char text[NET_PREFIX_TEXT];
 	struct net_prefix subnet;
-	int rc;
+	int len = ipam_pool_requested_len(config), rc;
 
-	if (str_is_set(config->subnet)) {
+	if (str_is_set(config->subnet) && len < 0) {
 		rc = alloc_network_subnet_check(c, config, &subnet, e);
 	} else {
-		rc = alloc_network_subnet_choose(c, s, net->spec.ingress, family, &subnet, e);
+		rc = alloc_network_subnet_choose(c, s, net->spec.ingress, family, len, &subnet, e);
 		if (rc == 0)
 			str_set(&config->subnet, net_prefix_format(&subnet, text));
 	}
