@@ -9,7 +9,10 @@
 #include "node/swarm_impl.h"
 
 #define POLL_MS 250
-#define LONGEST_MS ((LIMIT_DNS_FAILING_S + LIMIT_DNS_WAIT_TTL_S + LIMIT_DNS_PROPAGATION_S) * 1000u)
+#define LONGEST_MS                                                       \
+	((LIMIT_DNS_FAILING_S + LIMIT_DNS_LAG_S + LIMIT_DNS_WAIT_TTL_S + \
+	  LIMIT_DNS_PROPAGATION_S) *                                     \
+	 1000u)
 
 static void dns_wait_poll(struct world_timer *t)
 {

@@ -139,6 +139,14 @@ int dns_exchange_all(struct dns_client *c, struct dns_call *calls, size_t n, str
 	return 0;
 }
 
+int dns_lookup_all(const char *server, struct dns_call *calls, size_t n, struct cancel *cancel,
+		   struct err *e)
+{
+	for (size_t i = 0; i < n; i++)
+		memcpy(calls[i].request.wire.p, &(uint16_t){(uint16_t)i}, sizeof(uint16_t));
+	return server_exchange(server, "53", calls, n, cancel, e);
+}
+
 int dns_call_check(const struct dns_client *c, const struct dns_call *call, struct err *e)
 {
 	if (dns_response_check(&call->response, &call->request, c->credentials,

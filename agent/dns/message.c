@@ -237,6 +237,21 @@ bool dns_response_is_nxdomain(const struct buf *response)
 	return (header_field(response, AT_FLAGS) & FLAG_RCODE) == DNS_NXDOMAIN;
 }
 
+bool dns_response_is_conflict(const struct buf *response)
+{
+	const unsigned code = header_field(response, AT_FLAGS) & FLAG_RCODE;
+
+	return code == ns_r_yxrrset || code == ns_r_nxrrset;
+}
+
+bool dns_response_is_redirected(const struct buf *response)
+{
+	struct reader r = records_begin(response);
+	struct record rr;
+
+	return dns_response_has_answers(response) && record_next(&r, &rr) && rr.type == ns_t_dname;
+}
+
 bool dns_response_is_from(const struct buf *response, const char *apex)
 {
 	unsigned left = header_field(response, AT_ANSWERS) + header_field(response, AT_AUTHORITIES);

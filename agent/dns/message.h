@@ -64,6 +64,10 @@ int dns_response_check(const struct buf *response, const struct dns_request *req
 bool dns_response_is_authoritative(const struct buf *response);
 bool dns_response_has_answers(const struct buf *response);
 bool dns_response_is_nxdomain(const struct buf *response);
+/* Returns whether an update was refused because a set of records is not as it requires. */
+bool dns_response_is_conflict(const struct buf *response);
+/* Returns whether the answer comes from a DNAME record above the name (RFC 6672). */
+bool dns_response_is_redirected(const struct buf *response);
 /* Returns whether the response is authoritative, and names no other zone than `apex`. */
 bool dns_response_is_from(const struct buf *response, const char *apex);
 /* Adds the answers with this name and type to the zone. */

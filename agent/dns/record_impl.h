@@ -43,6 +43,9 @@ struct dns_call {
 
 /* Sends the requests to the credentials' server, many at once, and stores the responses. */
 int dns_exchange_all(struct dns_client *c, struct dns_call *calls, size_t n, struct err *e);
+/* Does the same for unsigned queries to one of a zone's name servers. */
+int dns_lookup_all(const char *server, struct dns_call *calls, size_t n, struct cancel *cancel,
+		   struct err *e);
 /* Checks the signature and the code of a response. Returns 0 or -EPROTO. */
 int dns_call_check(const struct dns_client *c, const struct dns_call *call, struct err *e);
 void dns_call_done(struct dns_call *call);

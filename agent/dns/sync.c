@@ -128,7 +128,8 @@ int dns_sync_run(struct registry *r, const struct dns_sync *s, struct cancel *ca
 		return err_wrap(e, "the secret of the zone %s is missing or unsuitable", s->zone);
 	if (request_check(s, e) < 0)
 		return err_wrap(e, "cannot change the zone %s", s->zone);
-	rc = zone_sync(&run, ret, e);
+	rc = s->mode == DNS_SYNC_CHECK ? name_servers_check(&run, ret, e) : zone_sync(&run, ret, e);
+	ret->inactive = run.inactive;
 	ret->requests = run.client.requests;
 	ret->retry_after_s = run.client.retry_after_s;
 	table_done(&zone_table, &run.zone);

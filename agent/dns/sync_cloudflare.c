@@ -151,7 +151,7 @@ static void international_names_check(struct sync_run *r)
 int cloudflare_read(struct sync_run *r, struct err *e)
 {
 	static const char *const paid_plans[] = {"pro", "business", "enterprise", NULL};
-	const char *apex = r->sync->zone;
+	const char *apex = r->sync->zone, *status;
 	json_auto_t *zone = NULL;
 
 	r->client.response_max = LIMIT_CLOUDFLARE_RESPONSE;
@@ -163,6 +163,13 @@ int cloudflare_read(struct sync_run *r, struct err *e)
 		str_is_one_of(provider_text(json_object_get(zone, "plan"), "legacy_id"), paid_plans)
 			? LIMIT_DNS_SYNC_BATCH
 			: LIMIT_CLOUDFLARE_FREE_BATCH;
+	status = provider_text(zone, "status");
+	/* Its records are still written, so that they are there when the name servers change. */
+	if (*status && !str_same(status, "active"))
+		r->inactive = xasprintf(
+			"Cloudflare reports the zone as %.20s, so visitors may get their "
+			"records from other name servers; set Cloudflare's at the registrar",
+			status);
 	r->splits_left = LIMIT_CLOUDFLARE_SPLITS;
 	r->zone.apex = xstrdup(apex);
 	r->zone.wildcards_pass = true;

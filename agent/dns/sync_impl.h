@@ -11,6 +11,7 @@ struct sync_run {
 	struct dns_client client;
 	struct zone zone;
 	char *records_path;   /* at Cloudflare */
+	char *inactive;       /* for the result */
 	size_t batch_max;     /* edits in one request */
 	unsigned splits_left; /* of refused requests */
 };
@@ -28,6 +29,9 @@ int rfc2136_read(struct sync_run *r, struct err *e);
 /* These apply all edits or none. They return -EPROTO if fewer names might succeed. */
 int cloudflare_write(struct sync_run *r, const struct sync_batch *b, struct err *e);
 int rfc2136_write(struct sync_run *r, const struct sync_batch *b, struct err *e);
+
+/* Carries out DNS_SYNC_CHECK. It fails if no name server responds. */
+int name_servers_check(struct sync_run *r, struct dns_sync_result *ret, struct err *e);
 
 /* Adds the records of one page of Cloudflare's list, and returns how many the zone did not have. */
 size_t cloudflare_page_read(const json_t *page, struct zone *z);

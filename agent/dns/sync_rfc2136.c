@@ -171,6 +171,12 @@ static bool node_classify(struct sync_run *r, const char *name, const struct dns
 
 	if (!response || (probe_call && !probe))
 		return false;
+	if (dns_response_is_redirected(response)) {
+		MAP_PUT(&r->zone.nodes, name)->redirected = true;
+		return false;
+	}
+	if (probe && dns_response_is_redirected(probe))
+		probe = NULL; /* the name has the DNAME record, so it exists */
 	if (!dns_response_is_from(response, r->zone.apex)) {
 		(void)zone_add(&r->zone, name, DNS_NS, "");
 		return false;
@@ -255,11 +261,14 @@ static void marker_require(struct dns_update *u, const struct zone *z, const cha
 		dns_update_append_data(u, DNS_REQUIRE_NONE, name, DNS_TXT, 0, &(struct bytes){0});
 }
 
-static void name_append(struct dns_update *u, const struct zone *z, const struct name_plan *plan)
+static void name_append(struct dns_update *u, const struct sync_run *r,
+			const struct name_plan *plan)
 {
+	const struct zone *z = &r->zone;
 	const char *name = plan->report.name;
 	auto_free char *marker = marker_name(z, name);
-	bool changes_addresses = false;
+	/* A hand-over should fail if the server would refuse the change that follows it. */
+	bool changes_addresses = r->sync->mode == DNS_SYNC_HAND_OVER;
 
 	marker_require(u, z, marker);
 	LIST_EACH (edit, &plan->edits) {
@@ -279,18 +288,58 @@ static void name_append(struct dns_update *u, const struct zone *z, const struct
 	set_require(u, z, name, DNS_CNAME);
 }
 
+static bool nodes_agree(const struct zone_node *a, const struct zone_node *b)
+{
+	LIST_EACH (record, &a->records) {
+		bool found = false;
+
+		LIST_EACH (other, &b->records)
+			found |= other->type == record->type && str_same(other->text, record->text);
+		if (!found)
+			return false;
+	}
+	return !b->error && a->records.n == b->records.n;
+}
+
+/* Reads a name and its marker again, and returns whether both still have the same records. */
+static bool name_is_unchanged(struct sync_run *r, char *name)
+{
+	const struct dns_sync request = {
+		.mode = DNS_SYNC_HAND_OVER, .zone = r->sync->zone, .names = {&name, 1}};
+	struct sync_run again = {&request, r->client, .zone.apex = xstrdup(r->zone.apex)};
+	auto_free char *marker = marker_name(&r->zone, name);
+	struct err e = ERR_INIT;
+	const bool unchanged =
+		markers_read(&again, &e) == 0 && nodes_read(&again, &e) == 0 &&
+		nodes_agree(zone_node(&r->zone, name), zone_node(&again.zone, name)) &&
+		nodes_agree(zone_node(&r->zone, marker), zone_node(&again.zone, marker));
+
+	r->client.requests = again.client.requests;
+	table_done(&zone_table, &again.zone);
+	return unchanged;
+}
+
 int rfc2136_write(struct sync_run *r, const struct sync_batch *b, struct err *e)
 {
 	CLEANUP(dns_update_done) struct dns_update u = DNS_UPDATE_INIT;
 	CLEANUP(dns_call_done) struct dns_call call = DNS_CALL_INIT;
 
 	for (size_t i = 0; i < b->n; i++)
-		name_append(&u, &r->zone, b->v[i]);
+		name_append(&u, r, b->v[i]);
 	dns_request_update(&call.request, r->zone.apex, &u);
 	if (buf_status(&call.request.wire) < 0 ||
 	    call.request.wire.len > DNS_MESSAGE_MAX - TSIG_RECORD_MAX)
 		return err_set(e, -EPROTO, "its records do not fit into one DNS message");
 	if (dns_exchange_all(&r->client, &call, 1, e) < 0)
 		return e->code;
-	return dns_call_check(&r->client, &call, e);
+	if (dns_call_check(&r->client, &call, e) == 0)
+		return 0;
+	if (b->n == 1 && dns_response_is_conflict(&call.response) &&
+	    name_is_unchanged(r, b->v[0]->report.name))
+		return err_set(e, -EPROTO,
+			       "%s refuses the update, because it stores other records than it "
+			       "answers with, such as a LUA record or an IPv6 address in a long "
+			       "form; delete the name's address records there",
+			       r->client.credentials->server);
+	return e->code;
 }

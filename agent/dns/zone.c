@@ -25,6 +25,7 @@ static TABLE_DEFINE(zone_record, record_fields);
 static const struct field node_fields[] = {
 	FIELD_LIST(T, 0, records, NULL, 0, zone_record),
 	FIELD_BOOL(T, 0, exists, NULL, 0),
+	FIELD_BOOL(T, 0, redirected, NULL, 0),
 	FIELD_STR(T, 0, error, NULL, 0),
 };
 static TABLE_DEFINE(zone_node, node_fields);

@@ -32,6 +32,7 @@ struct zone_record {
 struct zone_node {
 	LIST_OF(struct zone_record) records; /* its own, not those of a wildcard */
 	bool exists;                         /* it or a name below it has records (RFC 4592) */
+	bool redirected;                     /* a name above it has a DNAME record */
 	char *error;                         /* why it could not be read */
 };
 

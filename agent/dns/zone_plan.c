@@ -298,6 +298,8 @@ static bool leads_elsewhere(struct subject *n)
 			cut = at;
 	if (cut)
 		return conclude(n, DNS_NAME_DELEGATED, xasprintf("%s is a zone of its own", cut));
+	if (n->node->redirected)
+		return conclude(n, DNS_NAME_ALIAS, xstrdup("a name above it has a DNAME record"));
 	return alias && (has_placeholder(n, n->name) ||
 			 conclude(n, DNS_NAME_ALIAS,
 				  xasprintf("it has a CNAME record to %.255s", alias->text)));

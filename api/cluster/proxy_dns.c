@@ -33,7 +33,7 @@ static const struct field dns_body_fields[] = {
 static TABLE_DEFINE(dns_body, dns_body_fields);
 
 struct dns_zone_view {
-	char *zone, *error;
+	char *zone, *error, *warning;
 	bool enabled;
 	LIST_OF(struct dns_name) names;
 };
@@ -42,6 +42,7 @@ static const struct field dns_zone_view_fields[] = {
 	FIELD_STR(T, 0, zone, "Zone", 0),
 	FIELD_BOOL(T, 0, enabled, "Enabled", 0),
 	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),
+	FIELD_STR(T, 0, warning, "Warning", FIELD_OMIT),
 	FIELD_LIST(T, 0, names, "Names", 0, dns_name),
 };
 #undef T
@@ -271,6 +272,7 @@ static void zone_synced(void *arg, int rc, const struct dns_sync_result *result,
 	j->running = NULL;
 	if (rc < 0)
 		str_set(&v->error, err_text(e));
+	str_set(&v->warning, result->inactive);
 	LIST_EACH (name, &result->names)
 		if (!j->body.names.n || strs_has(&j->body.names, name->name))
 			table_copy(&dns_name_table, LIST_ADD(&v->names), name);

@@ -90,6 +90,8 @@ static void report_read(struct dns_command *d, const json_t *report)
 
 		for (size_t j = 0; j < json_array_size(names); j++)
 			row_add(d, title, json_array_get(names, j));
+		if (view_at(zone, "Warning"))
+			note_add(d, title, view_text(zone, "Warning"));
 		if (view_at(zone, "Error")) {
 			note_add(d, title, view_text(zone, "Error"));
 			d->failed = true;

@@ -3596,6 +3596,7 @@ components:
               Zone: {type: string}
               Enabled: {type: boolean, description: The leader updates this zone.}
               Error: {type: string}
+              Warning: {type: string, description: Why visitors may not get the records that the provider has.}
               Names:
                 type: array
                 nullable: true

@@ -64,6 +64,14 @@ static void zone_report(const struct store *s, const struct dns_zone_status *zon
 						       .key = zone->zone,
 						       .message = zone->error},
 			       "The records of DNS zone %s cannot be updated", zone->zone);
+	else if (zone->inactive)
+		problem_report(sink,
+			       &(struct problem_draft){
+				       .code = PROBLEM_DNS_RECORDS_FAILING,
+				       .key = zone->zone,
+				       .message = zone->inactive,
+				       .advice = "Check the zone's status at the provider."},
+			       "DNS zone %s is not active at its provider", zone->zone);
 	LIST_EACH (name, &zone->names)
 		name_report(name, sink);
 	if (zone->more_names)

@@ -8,6 +8,7 @@
 #include "base/timers.h"
 
 #define MS_PER_S UINT64_C(1000)
+#define LAG_MS (LIMIT_DNS_LAG_S * MS_PER_S)
 
 /* ---- Candidates ---- */
 
@@ -253,8 +254,11 @@ static bool ledger_retire(struct dns_ledger *l, struct dns_zone_node *entry,
 		since->number = now_ms;
 		l->removal_due |= entry->listing != DNS_EXPIRING;
 	}
-	if (entry->listing == DNS_EXPIRING)
-		return now_ms - since->number < dns_expiry_ms(&l->status);
+	if (entry->listing == DNS_EXPIRING) {
+		const uint64_t served_ms = MIN_OF(l->stale_ms, since->number + LAG_MS);
+
+		return now_ms - MAX_OF(since->number, served_ms) < dns_expiry_ms(&l->status);
+	}
 	entry->reason = c ? c->reason : DNS_NODE_LEAVING;
 	if (now_ms - since->number >= LIMIT_DNS_FAILING_S * MS_PER_S ||
 	    (!l->wanted.n && !candidates_have(all, UNDECIDED)))
@@ -314,6 +318,19 @@ void dns_ledger_synced(struct dns_ledger *l, const struct strs *sent,
 			continue;
 		entry->listing = DNS_EXPIRING;
 		since->number = now_ms;
+	}
+}
+
+void dns_ledger_withdrawn(const struct dns_ledger *l, uint64_t now_ms, struct strs *ret)
+{
+	LIST_EACH (entry, &l->status.nodes) {
+		const struct idset_entry *since = idset_find(&l->unwanted, entry->node);
+
+		if (entry->listing != DNS_EXPIRING || !since || now_ms - since->number >= LAG_MS)
+			continue;
+		STRS_EACH (address, &entry->addresses)
+			if (!strs_has(&l->wanted, address))
+				strs_add(ret, address);
 	}
 }
 

@@ -44,6 +44,8 @@ struct dns_ledger {
 	bool removal_due;      /* a published node has joined those; the caller clears it */
 	uint32_t ttl_s;        /* as configured */
 	uint64_t ttl_due_ms;   /* when it replaces a higher one in `status`, or 0 */
+	uint64_t stale_ms; /* when a name server last gave out a withdrawn address; the caller sets
+			      it */
 };
 
 /* Starts from the stored state, which may be NULL. */
@@ -57,6 +59,8 @@ void dns_ledger_update(struct dns_ledger *l, const struct dns_candidates *c, uin
 /* Records that a synchronization has read the zone and applied the addresses `sent`. */
 void dns_ledger_synced(struct dns_ledger *l, const struct strs *sent,
 		       const struct dns_sync_result *result, uint64_t now_ms);
+/* Appends the addresses that the provider has removed, and name servers are still awaited for. */
+void dns_ledger_withdrawn(const struct dns_ledger *l, uint64_t now_ms, struct strs *ret);
 void dns_ledger_done(struct dns_ledger *l);
 
 /* Returns whether both have the same addresses, in any order. */

@@ -58,6 +58,25 @@ bool dns_schedule_is_failing(const struct dns_schedule *s, uint64_t now_ms)
 	return s->failures && now_ms - s->failing_ms >= LIMIT_DNS_FAILING_S * MS_PER_S;
 }
 
+/* Ranks a name by the order of writing: 2 if it is new, 1 if it was changed, or else 0. */
+static unsigned name_recency(const struct dns_name *name)
+{
+	return !name->addresses.n ? 2 : name->added.n || name->removed.n;
+}
+
+void dns_lag_names_choose(const struct dns_sync_result *result, struct strs *names)
+{
+	strs_done(names);
+	for (unsigned recency = 3; recency--;)
+		for (size_t i = result->names.n; i-- && names->n < LIMIT_DNS_LAG_NAMES;) {
+			const struct dns_name *name = &result->names.v[i];
+
+			if (name->state <= DNS_NAME_HELD && name_recency(name) == recency &&
+			    name->addresses.n + name->added.n > name->removed.n)
+				strs_add(names, name->name);
+		}
+}
+
 static void name_report(struct dns_zone_name *ret, const struct dns_name *name)
 {
 	*ret = (struct dns_zone_name){.name = xstrdup(name->name),

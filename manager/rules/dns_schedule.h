@@ -31,6 +31,12 @@ void dns_schedule_done(struct dns_schedule *s, int rc, const struct dns_sync_res
 bool dns_schedule_is_failing(const struct dns_schedule *s, uint64_t now_ms);
 
 /*
+ * Replaces `names` with up to LIMIT_DNS_LAG_NAMES that show whether a name server has the result of
+ * a synchronization. Those that were changed last come first.
+ */
+void dns_lag_names_choose(const struct dns_sync_result *result, struct strs *names);
+
+/*
  * Replaces the names that need the operator, and the count of unused ones. Without
  * `had_addresses`, no name is reported for keeping its last address.
  */

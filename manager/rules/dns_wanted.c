@@ -59,7 +59,7 @@ uint32_t dns_node_wait_ms(const struct store *s, const char *node)
 		const struct dns_zone_node *listed = dns_zone_node_find(&z->status, node);
 
 		if (listed && listed->listing != DNS_KEPT)
-			ms = MAX_OF(ms, LIMIT_DNS_FAILING_S * UINT64_C(1000) +
+			ms = MAX_OF(ms, (LIMIT_DNS_FAILING_S + LIMIT_DNS_LAG_S) * UINT64_C(1000) +
 						dns_expiry_ms(&z->status));
 	}
 	return (uint32_t)ms;

@@ -5,7 +5,7 @@
 
 #include "model/proxy/acme_dns.h"
 
-static const char *const mode_names[] = {"follow", "hand-over", "remove"};
+static const char *const mode_names[] = {"follow", "hand-over", "remove", "check"};
 static const char *const state_names[] = {
 	[DNS_NAME_CURRENT] = "current",
 	[DNS_NAME_CHANGED] = "changed",
@@ -53,6 +53,9 @@ static const struct field result_fields[] = {
 	FIELD_LIST(T, 0, names, "Names", 0, dns_name),
 	FIELD_I64(T, 0, retry_after_s, NULL, 0),
 	FIELD_U32(T, 0, requests, NULL, 0),
+	FIELD_STR(T, 0, inactive, "Inactive", FIELD_OMIT),
+	FIELD_STR(T, 0, stale_server, "StaleServer", FIELD_OMIT),
+	FIELD_STR(T, 0, incomplete_server, "IncompleteServer", FIELD_OMIT),
 };
 TABLE_DEFINE(dns_sync_result, result_fields);
 #undef T

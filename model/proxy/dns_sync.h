@@ -22,6 +22,11 @@ enum dns_sync_mode {
 	DNS_SYNC_HAND_OVER,
 	/* Deletes the swarm's addresses and markers of `names`, which must have no route. */
 	DNS_SYNC_REMOVE,
+	/*
+	 * Changes nothing, and queries each of the zone's name servers once: `names` should have
+	 * addresses, and none of `addresses`. A server that does not respond is ignored.
+	 */
+	DNS_SYNC_CHECK,
 };
 
 struct dns_sync {
@@ -48,7 +53,7 @@ enum dns_name_state {
 	DNS_NAME_HELD,        /* unwanted addresses stay, because they are its last (IPv4) ones */
 	DNS_NAME_FOREIGN,     /* it has addresses and no marker */
 	DNS_NAME_OTHER_SWARM, /* its marker is another swarm's */
-	DNS_NAME_ALIAS,       /* it has a CNAME record */
+	DNS_NAME_ALIAS,       /* it has a CNAME record, or is below a DNAME record */
 	DNS_NAME_DELEGATED,   /* it is in a zone of other name servers */
 	DNS_NAME_WILDCARD,    /* creating it would hide a wildcard from other names or types */
 	DNS_NAME_FAILED,      /* the provider has refused the change, or was not reached */
@@ -68,6 +73,10 @@ struct dns_sync_result {
 	LIST_OF(struct dns_name) names; /* sorted by name; empty if the zone could not be read */
 	int64_t retry_after_s;          /* if not 0, the provider refuses requests for this long */
 	uint32_t requests;              /* that were sent to the provider */
+	char *inactive; /* why resolvers do not query this provider for the zone, or NULL */
+	/* Only for DNS_SYNC_CHECK, each NULL if there is none: a name server that */
+	char *stale_server;      /* gives out one of the addresses */
+	char *incomplete_server; /* has no address for one of the names */
 };
 extern const struct table dns_sync_result_table;
 

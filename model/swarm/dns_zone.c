@@ -53,6 +53,7 @@ static const struct field dns_zone_status_fields[] = {
 	FIELD_U32(T, 6, more_names, NULL, 0),
 	FIELD_U32(T, 7, unused, NULL, 0),
 	FIELD_U32(T, 8, ttl_s, "TTL", 0),
+	FIELD_STR(T, 9, inactive, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(dns_zone_status, dns_zone_status_fields, TABLE_REST(dns_zone_status));

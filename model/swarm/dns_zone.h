@@ -32,7 +32,7 @@ extern const char *const dns_node_reason_names[DNS_NODE_SPARE + 1];
 /* These numbers are stored. Never change them. */
 enum dns_listing {
 	DNS_PUBLISHED, /* its addresses are in the zone, or are being added or removed */
-	DNS_EXPIRING,  /* they were removed less than a TTL ago */
+	DNS_EXPIRING,  /* they were removed, and name servers or resolvers may still have them */
 	DNS_KEPT,      /* they should be removed, but no node is healthy or the provider fails */
 };
 extern const char *const dns_listing_names[DNS_KEPT + 1];
@@ -62,11 +62,14 @@ struct dns_zone_status {
 	/* Why the synchronizations have failed for at least LIMIT_DNS_FAILING_S, or NULL. */
 	char *error;
 	uint32_t ttl_s; /* of the records */
+	/* dns_names_digest() of the routed names that have reached the name servers, or 0. */
+	uint64_t names_digest;
 	/* These are from the latest synchronization that has read the zone. */
-	uint64_t names_digest; /* dns_names_digest() of the routed names; 0 before the first */
 	LIST_OF(struct dns_zone_name) names; /* the first LIMIT_DNS_REPORTED_NAMES, by name */
 	uint32_t more_names;                 /* how many further names need the operator */
 	uint32_t unused;                     /* the swarm's names that have no route */
+	char *inactive; /* as in dns_sync_result; older managers preserve it, so it needs no level
+			 */
 	struct table_rest *rest;
 };
 extern const struct table dns_zone_status_table;

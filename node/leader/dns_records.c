@@ -2,7 +2,8 @@
  * Keeps the address records of routed names at the healthy nodes. See dns_records.h.
  *
  * A poll reads the nodes and advances each zone: its status is stored first, then a read barrier
- * confirms the leadership, and only then is the provider called.
+ * confirms the leadership, and only then is the provider called. Its secondaries may get a change
+ * much later, so the name servers are then checked until they have it.
  */
 #include "node/leader/dns_records.h"
 
@@ -19,9 +20,21 @@
 #include "manager/rules/dns_zones.h"
 #include "model/swarm/service.h"
 
-#define POLL_MS 1000 /* tunnel tests and heartbeats do not change the store */
-#define SOON_MS 100  /* after a change of the store */
+#define POLL_MS 1000     /* tunnel tests and heartbeats do not change the store */
+#define SOON_MS 100      /* after a change of the store */
+#define LAG_POLL_MS 2000 /* between two checks of the name servers */
 #define CLOUDFLARE_TTL_MIN_S 60u
+
+/* The checks whether a zone's name servers have the latest synchronization. */
+struct lag {
+	struct strs names;
+	bool suspected;  /* no check since that synchronization has found them up to date */
+	bool reported;   /* the log has named one that is not */
+	uint64_t due_ms; /* of the next check */
+	void *check;
+	uint64_t digest;        /* of the routed names that the provider has */
+	uint64_t digest_due_ms; /* when the status gets it at the latest */
+};
 
 struct zone {
 	struct dns_duty *duty;
@@ -36,6 +49,7 @@ struct zone {
 	struct strs sent; /* what the latest synchronization was given */
 	uint64_t sent_digest;
 	struct err failure; /* its error */
+	struct lag lag;
 	struct zone *next;
 };
 
@@ -70,6 +84,80 @@ static void poll_within(struct dns_duty *d, uint64_t ms)
 static const char *zone_name(const struct zone *z)
 {
 	return z->ledger.status.zone;
+}
+
+static void strs_append(struct strs *to, const struct strs *from)
+{
+	STRS_EACH (text, from)
+		strs_add(to, text);
+}
+
+/* ---- Checking the name servers ---- */
+
+static void lag_cancel(struct lag *lag)
+{
+	if (lag->check)
+		engine_dns_sync_cancel(TAKE_PTR(lag->check));
+}
+
+/* Starts the checks anew for the result of a synchronization. */
+static void lag_begin(struct zone *z, const struct dns_sync_result *result, uint64_t now_ms)
+{
+	struct lag *lag = &z->lag;
+
+	lag_cancel(lag);
+	dns_lag_names_choose(result, &lag->names);
+	lag->suspected = true;
+	lag->due_ms = now_ms;
+	if (lag->digest != z->sent_digest)
+		lag->digest_due_ms = now_ms + LIMIT_DNS_LAG_S * UINT64_C(1000);
+	lag->digest = z->sent_digest;
+}
+
+/* A check that has failed shows no lag, like a name server that does not respond. */
+static void lag_checked(void *arg, int rc, const struct dns_sync_result *result,
+			const struct err *e)
+{
+	struct zone *z = arg;
+	const uint64_t now_ms = duty_now_ms(z->duty);
+	const char *server =
+		result->stale_server ? result->stale_server : result->incomplete_server;
+
+	z->lag.check = NULL;
+	if (rc < 0)
+		log_warn("%s; assuming that they have the change", err_text(e));
+	if (server && !z->lag.reported)
+		log_info("DNS zone %s: waiting up to %u s for the name server %s", zone_name(z),
+			 LIMIT_DNS_LAG_S, server);
+	z->lag.reported = z->lag.suspected = server;
+	z->lag.due_ms = now_ms + LAG_POLL_MS;
+	if (result->stale_server)
+		z->ledger.stale_ms = now_ms;
+	if (!result->incomplete_server)
+		z->lag.digest_due_ms = now_ms;
+	poll_within(z->duty, 0);
+}
+
+/* Checks the name servers while a leaving node or a certificate's order waits for them. */
+static void lag_advance(struct zone *z, uint64_t now_ms)
+{
+	const struct store *store = manager_store(z->duty->manager);
+	struct dns_zone_status *status = &z->ledger.status;
+	struct dns_sync request = {.mode = DNS_SYNC_CHECK};
+	struct lag *lag = &z->lag;
+
+	if (lag->digest && now_ms >= lag->digest_due_ms)
+		status->names_digest = lag->digest;
+	if (!lag->suspected || lag->check || now_ms < lag->due_ms)
+		return;
+	dns_ledger_withdrawn(&z->ledger, now_ms, &request.addresses);
+	strs_append(&request.names, &lag->names);
+	lag->suspected = request.addresses.n || status->names_digest != lag->digest;
+	lag->reported &= lag->suspected;
+	if (lag->suspected &&
+	    dns_zone_request(store, dns_zones_active(store), z->entry, &request, NULL) == 0)
+		lag->check = engine_dns_sync(z->duty->engine, &request, lag_checked, z);
+	table_done(&dns_sync_table, &request);
 }
 
 /* ---- Synchronizing a zone ---- */
@@ -110,8 +198,9 @@ static void zone_synced(void *arg, int rc, const struct dns_sync_result *result,
 		zone_changes_log(z, result);
 		dns_ledger_synced(&z->ledger, &z->sent, result, now_ms);
 		dns_status_set_names(&z->ledger.status, result, z->sent.n > 0);
+		str_set(&z->ledger.status.inactive, result->inactive);
 		if (z->sent.n)
-			z->ledger.status.names_digest = z->sent_digest;
+			lag_begin(z, result, now_ms);
 	}
 	poll_within(z->duty, 0);
 }
@@ -122,12 +211,6 @@ static bool zone_is_stored(const struct zone *z)
 		dns_zone_stored(manager_store(z->duty->manager), zone_name(z));
 
 	return stored && table_equal(&dns_zone_status_table, stored, &z->ledger.status);
-}
-
-static void strs_append(struct strs *to, const struct strs *from)
-{
-	STRS_EACH (text, from)
-		strs_add(to, text);
 }
 
 static void zone_confirmed(void *arg, int status, const struct control_answer *answer,
@@ -184,6 +267,7 @@ static void zone_advance(struct zone *z, const struct dns_candidates *candidates
 	struct manager *m = z->duty->manager;
 
 	dns_ledger_update(&z->ledger, candidates, now_ms);
+	lag_advance(z, now_ms);
 	/* Credentials that have never worked are reported at once. */
 	if (z->failure.code &&
 	    (!status->names_digest || dns_schedule_is_failing(&z->schedule, now_ms)))
@@ -246,6 +330,8 @@ static void zone_free(struct zone *z)
 	manager_cancel(z->barrier);
 	if (z->sync)
 		engine_dns_sync_cancel(z->sync);
+	lag_cancel(&z->lag);
+	strs_done(&z->lag.names);
 	dns_ledger_done(&z->ledger);
 	strs_done(&z->sent);
 	free(z->entry);

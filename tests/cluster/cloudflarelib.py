@@ -87,7 +87,7 @@ class Cloudflare:
     """
 
     def __init__(self, zone, publish):
-        self.zone, self.publish, self.records = zone, publish, {}
+        self.zone, self.publish, self.records, self.status = zone, publish, {}, "active"
         self.plan, self.page_limit, self.quota, self.namesakes = "free", 5000, math.inf, []
         self.rate_limit, self.window, self.times, self.blocked_until = 1200, 300, [], 0
         self.requests, self.steps, self.before = [], None, lambda method, path, body: None
@@ -131,7 +131,7 @@ class Cloudflare:
 
     def route(self, method, path, query, body):
         if (method, path) == ("GET", "/client/v4/zones"):
-            zone = {"id": ZONE_ID, "name": self.zone, "status": "active", "plan": {"legacy_id": self.plan}}
+            zone = {"id": ZONE_ID, "name": self.zone, "status": self.status, "plan": {"legacy_id": self.plan}}
             others = [{**zone, "id": secrets.token_hex(16), "status": status} for status in self.namesakes]
             return {"result": [*others, zone] if query["name"] == self.zone else []}
         if (method, path) == ("GET", RECORDS):

@@ -21,12 +21,13 @@ import pytest
 from acmelib import Pebble, hub_connect
 from cloudflarelib import TOKEN, Cloudflare
 from registrylib import listen_in
-from trafficlib import HUB, UDP, dial, host
+from trafficlib import HUB, UDP, dial, host, run
 from waiting import wait_for
 
 ZONES = ("example.com", "corp.internal")
 KEYS = {algorithm: base64.b64encode(algorithm.encode() * 3).decode() for algorithm in ("hmac-sha256", "hmac-sha512")}
 API_PORT = 8053
+SECONDARY = "10.200.255.53"
 CLOUDFLARE_URL = f"http://{HUB}:{API_PORT}/client/v4"
 ACCOUNT = {"username": "c36f50e8-4632-44f0-83fe-e070fef28a10", "password": "htB9mR9DYgcu9bX_afHF62erXaH2TS7bg9KW3F7Z",
            "subdomain": "8e5700ea-a4bf-41c7-8a77-e990661dcc6a"}
@@ -144,7 +145,7 @@ class Providers:
         found = {}
         for zone in ZONES:
             for name, address in re.findall(r"(\S+)\. \d+ (?:A|AAAA) (\S+)$", self.knotc("zone-read", zone), re.M):
-                if name != f"ns.{zone}":
+                if name not in (f"ns.{zone}", f"ns2.{zone}"):
                     found.setdefault(name, set()).add(address)
         return found
 
@@ -162,6 +163,31 @@ class Providers:
         with dial(self.hub, HUB, 53, UDP) as server:
             server.send(struct.pack("!6H", 1, 0, 1, 0, 0, 0) + labels + struct.pack("!B2H", 0, 1, 1))
             return server.recv(512).endswith(b"\0\4" + socket.inet_aton(address))
+
+    @contextlib.contextmanager
+    def secondary(self):
+        """Adds the name server ns2 to the first zone. Yields a function that copies the zone to it."""
+        zone, directory = ZONES[0], Path(tempfile.mkdtemp(dir=self.dir))
+        (directory / "knot.conf").write_text(
+            f"server:\n  listen: {SECONDARY}@53\n  rundir: {directory}\ndatabase:\n  storage: {directory}\n"
+            f"control:\n  listen: /proc/self/cwd/knot.sock\n"
+            f"zone:\n  - domain: {zone}\n    storage: {directory}\n    journal-content: none\n")
+
+        def transfer():
+            (directory / f"{zone}.zone").write_text(re.sub(r"(?m)^\S+ ", "", self.knotc("zone-read", zone)))
+            return subprocess.run(["knotc", "-s", "knot.sock", "--force", "--blocking", "zone-reload", zone],
+                                  cwd=directory, check=True, capture_output=True, timeout=60)
+
+        run(self.hub, "ip", "address", "replace", f"{SECONDARY}/32", "dev", "lo")
+        self.replace(f"ns2.{zone}", "A", SECONDARY)
+        self.replace(zone, "NS", f"ns.{zone}.", f"ns2.{zone}.")
+        with subprocess.Popen(["nsenter", f"--net={self.hub}", "knotd", "-c", directory / "knot.conf"], cwd=directory,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as knotd:
+            try:
+                wait_for("the secondary", transfer, 60, passing=subprocess.CalledProcessError)
+                yield transfer
+            finally:
+                knotd.kill()
 
     def cloudflare_publish(self):
         """Copies Cloudflare's records to Knot, where proxied ones have their own addresses too."""

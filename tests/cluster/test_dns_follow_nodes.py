@@ -22,7 +22,7 @@ from waiting import assert_stays, wait_for
 pytestmark = [pytest.mark.slow, pytest.mark.timers("dns-records=300ms")]
 NAME, TTL_S = "www.example.com", 5
 RETURN_S = 15 * 0.3  # LIMIT_DNS_RETURN_S
-ELECTION_S = 5  # LIMIT_DNS_ELECTION_S
+ELECTION_S, PROPAGATION_S = 5, 5  # LIMIT_DNS_ELECTION_S, LIMIT_DNS_PROPAGATION_S
 
 
 class Site:
@@ -172,6 +172,21 @@ def test_a_shutdown_of_the_leader_fails_no_request_and_none_hangs_without_a_prov
         swarm.switch_off(second)
         swarm.shut_down(third)
         assert "no manager can remove this node's DNS records" in swarm.log(third)  # LIMIT_DNS_NO_MANAGER_S
+
+
+def test_a_leaving_node_serves_while_a_secondary_gives_out_its_address(make_cluster, tmp_path):
+    swarm = make_cluster(1, 1)
+    with Dns(swarm) as dns, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        site = Site(swarm, dns, tmp_path, on=["==m1"])
+        wait_served(swarm, "w1", NAME, tls=False)
+        with dns.secondary() as transfer:
+            leave = pool.submit(shoal, swarm, "w1", "swarm", "leave")
+            site.wait("m1")
+            assert_stays("w1's proxy", lambda: status_of(swarm, "w1", NAME) == 200, TTL_S + PROPAGATION_S + 5, 0.5)
+            assert "for the name server ns2.example.com" in swarm.log("m1") and not leave.done()
+            transfer()
+            leave.result()
+        assert "the wait for this node's DNS records has ended" in swarm.log("w1")
 
 
 def test_a_new_leader_changes_no_record_at_first(make_cluster, tmp_path):

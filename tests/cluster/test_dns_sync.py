@@ -99,9 +99,11 @@ class Zone:
         assert not pending
 
     @contextlib.contextmanager
-    def relay(self, before=lambda is_update: None, after=lambda is_update, response: response, per_connection=1000):
+    def relay(self, before=lambda is_update: None, after=lambda is_update, response: response, per_connection=1000,
+              refuse=None):
         """
-        Puts a relay in front of Knot. It closes the connection if `after` returns None.
+        Puts a relay in front of Knot. It closes the connection if `after` returns None. An update that contains
+        the bytes `refuse` gets NXRRSET.
 
         Yields a list that gets the number of requests on each connection.
         """
@@ -124,6 +126,9 @@ class Zone:
                 counts[-1] += 1
                 is_update = request[4] >> 3 == 5
                 before(is_update)
+                if is_update and refuse and refuse in request:
+                    client.sendall(struct.pack("!H2sH8x", 12, request[2:4], 0xA808))
+                    continue
                 knot.sendall(request)
                 if not (response := after(is_update, message(responses))):
                     break
@@ -423,6 +428,14 @@ def test_a_wildcard_counts_for_a_name_that_has_only_descendants(zone):
 
 
 @cloudflare_only
+def test_a_pending_zone_is_written_and_reported(zone):
+    assert "Inactive" not in zone.sync([WWW], [A])["Result"]
+    zone.cloudflare.status = "pending"
+    assert "reports the zone as pending" in zone.sync([WWW], [B])["Result"]["Inactive"]
+    assert zone.dns.addresses() == {WWW: {B}}
+
+
+@cloudflare_only
 def test_the_active_zone_is_chosen_among_those_of_several_accounts(zone):
     zone.cloudflare.namesakes = ["moved", "pending"]
     zone.sync([WWW], [A])
@@ -511,6 +524,26 @@ def test_a_record_that_is_added_meanwhile_stops_the_update(zone, record):
         result = zone.sync([WWW, SHOP], [A], code=errno.EPROTO)
     assert "the records have changed since they were read" in result["Error"]
     assert [name for name, found in zone.dns.addresses().items() if A in found] == [SHOP]
+
+
+@rfc2136_only
+def test_a_hand_over_names_a_refusal_that_would_last(zone):
+    """PowerDNS answers from a LUA record, and compares an update's prerequisites with the records that it stores."""
+    zone.add(WWW, "A", OTHER)
+    with zone.relay(refuse=socket.inet_aton(OTHER)):
+        result = zone.sync([WWW, SHOP], [], mode="hand-over", code=errno.EPROTO)
+    assert states(result) == {WWW: "failed", SHOP: "changed"}
+    assert "stores other records than it answers with" in result["Names"][WWW]["Reason"]
+
+
+@rfc2136_only
+def test_a_name_below_a_dname_record_is_an_alias_and_its_owner_is_not(zone):
+    old, below = f"old.{APEX}", f"www.old.{APEX}"
+    zone.add(old, "DNAME", "example.test.")
+    zone.add(old, "A", OTHER)
+    result = zone.sync([old, below], [A], mode="hand-over")
+    assert states(result) == {old: "changed", below: "alias"} and "DNAME" in result["Names"][below]["Reason"]
+    assert zone.dns.addresses() == {old: {A}}
 
 
 @rfc2136_only

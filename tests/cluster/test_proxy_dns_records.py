@@ -20,6 +20,7 @@ ZONE = ("--dns-records", "example.com=dns")
 NEW, OLD, ALIAS, MAIL = (f"{name}.example.com" for name in ("new", "old", "alias", "mail"))
 ELSEWHERE = "198.51.100.7"
 REPORTED_NAMES = 50  # LIMIT_DNS_REPORTED_NAMES
+PROPAGATION_S = 5  # LIMIT_DNS_PROPAGATION_S
 
 
 def secret_put(swarm, text, name="dns"):
@@ -140,8 +141,14 @@ def test_status_reports_a_missing_address_a_failure_and_a_kept_address(make_clus
         wait_problems(swarm)
         assert TOKEN not in json.dumps(swarm.ask("m1", "POST", "/proxy/dns/plan", {}))
 
-        dns.cloudflare.add(NEW, "A", ELSEWHERE)
+        dns.cloudflare.status = "moved"
         enable(swarm, *ZONE)  # it reads the zone again
+        said = wait_problems(swarm, failing)[failing] + shoal(swarm, "m1", "proxy", "dns").stderr
+        assert said.count("Cloudflare reports the zone as moved") == 2
+
+        dns.cloudflare.status = "active"
+        dns.cloudflare.add(NEW, "A", ELSEWHERE)
+        enable(swarm, *ZONE)
         shared = f"dns-name-conflict/{NEW}"
         assert "only partly follows" in wait_problems(swarm, shared)[shared]
         ok(swarm, "m1", "proxy", "dns", "--hand-over", NEW)
@@ -200,7 +207,7 @@ def test_the_plan_notes_addresses_that_are_missing_shared_or_not_listened_on(mak
 @pytest.mark.slow
 def test_the_order_of_a_certificate_waits_for_the_new_record(make_cluster):
     swarm = make_cluster(1, 0)
-    with DnsPebble(swarm, update_types="A, AAAA, TXT") as ca:
+    with DnsPebble(swarm, update_types="A, AAAA, TXT") as ca, ca.secondary() as transfer:
         secret_put(swarm, credentials("rfc2136"))
         enable(swarm, *ca.flags, *ZONE)
         ca.replace("web.corp.internal", "A", node_address("m1"))
@@ -208,6 +215,9 @@ def test_the_order_of_a_certificate_waits_for_the_new_record(make_cluster):
         presented(swarm, ca.root.read_text(), "web.corp.internal")
         assert_stays("only the name outside the zone is ordered", lambda: ca.orders() == ["web.corp.internal"], 2)
         address_set(swarm, "m1")
+        wait_for("the record", lambda: NEW in ca.addresses(), 60)
+        assert_stays("the order waits for the secondary", lambda: NEW not in ca.orders(), PROPAGATION_S + 5)
+        transfer()
         presented(swarm, ca.root.read_text(), NEW)
         assert ca.orders().count(NEW) == 1
 

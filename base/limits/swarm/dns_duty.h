@@ -18,7 +18,9 @@
 #define LIMIT_DNS_FORGET_S 1800u    /* of health, after which its failures no longer count */
 
 #define LIMIT_DNS_FAILING_S 20u    /* until a failure is reported, and nobody waits for a removal */
-#define LIMIT_DNS_PROPAGATION_S 5u /* for a change to reach all name servers; added to the TTL */
+#define LIMIT_DNS_LAG_S 120u       /* for which a name server that lacks a change is awaited */
+#define LIMIT_DNS_LAG_NAMES 50u    /* of a zone, that the name servers are asked for */
+#define LIMIT_DNS_PROPAGATION_S 5u /* for it to reach their other instances; added to the TTL */
 #define LIMIT_DNS_WAIT_TTL_S 300u  /* the longest TTL that a node waits for */
 #define LIMIT_DNS_NO_MANAGER_S 10u /* without a session, after which it stops waiting */
 

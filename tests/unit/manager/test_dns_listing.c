@@ -106,6 +106,68 @@ static void an_unfit_node_is_removed_at_once_and_listed_for_the_ttl(void **state
 	}
 }
 
+/* Runs while a name server gives out the withdrawn addresses. Returns for how long it is checked.
+ */
+static unsigned lag(const char *nodes, unsigned seconds)
+{
+	unsigned checks = 0;
+
+	for (; seconds; seconds--) {
+		CLEANUP(strs_done) struct strs withdrawn = {0};
+
+		dns_ledger_withdrawn(&ledger, now_ms, &withdrawn);
+		checks += strs_has(&withdrawn, "192.0.2.1");
+		ledger.stale_ms = now_ms;
+		(void)run(nodes, 1);
+	}
+	return checks;
+}
+
+static void the_ttl_counts_from_the_last_response_with_the_address(void **state)
+{
+	(void)run("HH", 10);
+	(void)run("HL", 1);
+	assert_int_equal(lag("HL", 45), 45);
+	(void)run("HL", EXPIRY_S - 1);
+	assert_string_equal(listing(1), "expiring");
+	(void)run("HL", 1);
+	assert_string_equal(listing(1), "none");
+}
+
+static void a_name_server_is_awaited_only_up_to_the_limit(void **state)
+{
+	(void)run("HH", 10);
+	(void)run("HL", 1);
+	assert_int_equal(lag("HL", LIMIT_DNS_LAG_S + EXPIRY_S - 1), LIMIT_DNS_LAG_S - 1);
+	assert_string_equal(listing(1), "expiring");
+	(void)lag("HL", 1);
+	assert_string_equal(listing(1), "none");
+}
+
+static void name_servers_are_asked_for_the_names_that_were_written_last(void **state)
+{
+	struct dns_sync_result result = {0};
+	CLEANUP(strs_done) struct strs names = {0};
+
+	for (unsigned i = 0; i < 2 * LIMIT_DNS_LAG_NAMES; i++) {
+		struct dns_name *name = LIST_ADD(&result.names);
+
+		name->name = xasprintf("%u", i);
+		if (i > 1)
+			strs_add(&name->addresses, "192.0.2.0");
+		if (i > 0 && i < 5)
+			strs_add(&name->added, "192.0.2.1");
+	}
+	result.names.v[4].state = DNS_NAME_FAILED;
+	dns_lag_names_choose(&result, &names);
+	assert_int_equal(names.n, LIMIT_DNS_LAG_NAMES);
+	assert_string_equal(names.v[0], "1");
+	assert_string_equal(names.v[1], "3");
+	assert_string_equal(names.v[2], "2");
+	assert_false(strs_has(&names, "0") || strs_has(&names, "4"));
+	table_done(&dns_sync_result_table, &result);
+}
+
 static void a_longer_ttl_is_awaited_only_up_to_the_limit(void **state)
 {
 	ledger.status.ttl_s = 86400;
@@ -367,6 +429,9 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		DNS_TEST(an_unfit_node_is_removed_at_once_and_listed_for_the_ttl),
+		DNS_TEST(the_ttl_counts_from_the_last_response_with_the_address),
+		DNS_TEST(a_name_server_is_awaited_only_up_to_the_limit),
+		DNS_TEST(name_servers_are_asked_for_the_names_that_were_written_last),
 		DNS_TEST(a_longer_ttl_is_awaited_only_up_to_the_limit),
 		DNS_TEST(a_lower_ttl_counts_once_the_earlier_one_has_passed),
 		DNS_TEST(the_last_address_stays_and_nobody_waits_for_it),

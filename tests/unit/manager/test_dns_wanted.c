@@ -202,7 +202,8 @@ static void a_listed_node_is_told_to_wait_and_keeps_its_proxy(void **state)
 	zone_store(DNS_PUBLISHED);
 	turns(200);
 	assert_int_equal(got[0].dns_wait_ms,
-			 (LIMIT_DNS_FAILING_S + 60 + LIMIT_DNS_PROPAGATION_S) * 1000);
+			 (LIMIT_DNS_FAILING_S + LIMIT_DNS_LAG_S + 60 + LIMIT_DNS_PROPAGATION_S) *
+				 1000);
 	strmap_set(&NODE_EDIT(0)->spec.labels, "edge", "no");
 	zone_store(DNS_EXPIRING);
 	turns(200);
