@@ -8,8 +8,9 @@
  * but not which setting was right. The rules are therefore applied to three datings, and a snapshot
  * stays if any of them selects it.
  *
- * A date is *doubtful* if it contradicts the order or the present time even so. Such a snapshot
- * uses up no period, and stays as long as any rule has periods left.
+ * A date is *doubtful* if it contradicts the order or the present time even so, or if it
+ * follows a recent boot. Such a snapshot uses up no period, and stays as long as any rule has
+ * periods left.
  *
  * Dates are seconds in this file.
  */
@@ -122,9 +123,9 @@ static void doubts_fill(struct candidate *c, size_t n, size_t last_boot, int64_t
 		if (i > 0 && best_date(&c[i]) < best_date(&c[i - 1]) - LIMIT_DATE_TOLERANCE_S)
 			doubt_overlap(c, n, i);
 	}
-	/* A host that boots with a clock that is ahead looks like one that was off for long. */
+	/* No clock has measured the time before a boot, so the host's may be ahead by all of it. */
 	if (last_boot > 0 && last->boot && last->uptime_s <= LIMIT_DATE_ERROR_S &&
-	    boot_date(last) - best_date(&c[last_boot - 1]) > LIMIT_DATE_DOWNTIME_S)
+	    boot_date(last) - best_date(&c[last_boot - 1]) > LIMIT_DATE_TOLERANCE_S)
 		doubt_range(c, last_boot, n);
 }
 

@@ -1,8 +1,8 @@
 /*
  * Selects the snapshots that a retention keeps. See docs/design/volumes.md.
  *
- * With right clocks, the result is that of `restic forget` in restic 0.14. With a wrong one, it
- * also has the snapshots that the right dates would have selected.
+ * With right clocks and no recent boot, the result is that of `restic forget` in restic 0.14.
+ * With a wrong one, it also has the snapshots that the right dates would have selected.
  */
 #pragma once
 

@@ -29,8 +29,7 @@
 #define LIMIT_CHECK_PARTS 32u        /* this many parts; it is the width of a set of parts */
 #define LIMIT_CHECK_INDEXES 10000u   /* index files whose removal a check notices */
 
-#define LIMIT_FORGET_IDS 500u       /* snapshots that one `restic forget` removes */
-#define LIMIT_DATE_TOLERANCE_S 30   /* retention ignores a smaller step of a clock */
-#define LIMIT_DATE_ERROR_S 172800   /* it trusts a clock that has run for longer without a step */
-#define LIMIT_DATE_DOWNTIME_S 86400 /* it suspects the clock of a boot after a longer pause */
-#define LIMIT_DATE_FUTURE_S 600     /* a snapshot that is dated further ahead is a problem */
+#define LIMIT_FORGET_IDS 500u     /* snapshots that one `restic forget` removes */
+#define LIMIT_DATE_TOLERANCE_S 30 /* retention ignores a smaller step of a clock */
+#define LIMIT_DATE_ERROR_S 172800 /* it trusts a clock that has run for longer without a step */
+#define LIMIT_DATE_FUTURE_S 600   /* a snapshot that is dated further ahead is a problem */

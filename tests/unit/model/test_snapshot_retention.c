@@ -117,9 +117,10 @@ static void test_a_wrong_clock_on_the_node_or_the_leader_removes_nothing_more(vo
 	scenarios_run((struct scenario){.node = true, .leader = true}, any, ARRAY_LEN(any));
 }
 
-static void test_a_boot_with_a_very_wrong_clock_removes_nothing_more(void **state)
+static void test_a_boot_with_a_wrong_clock_removes_nothing_more(void **state)
 {
-	static const int64_t offsets[] = {2 * DAY, 100 * DAY, -10 * DAY, -NEW_YEAR + DAY};
+	static const int64_t offsets[] = {MINUTE,  HOUR,      12 * HOUR, DAY,
+					  2 * DAY, 100 * DAY, -10 * DAY, -NEW_YEAR + DAY};
 
 	scenarios_run((struct scenario){.node = true, .leader = true, .reboots = true}, offsets,
 		      ARRAY_LEN(offsets));
@@ -163,21 +164,21 @@ static size_t kept_after_boot(int64_t downtime, int64_t uptime)
 	return r.n;
 }
 
-static void test_only_a_recent_boot_after_a_long_pause_is_doubted(void **state)
+static void test_only_a_recent_boot_after_a_pause_is_doubted(void **state)
 {
-	assert_int_equal(kept_after_boot(LIMIT_DATE_DOWNTIME_S, 1), 1);
-	assert_int_equal(kept_after_boot(LIMIT_DATE_DOWNTIME_S + 1, LIMIT_DATE_ERROR_S), 2);
-	assert_int_equal(kept_after_boot(LIMIT_DATE_DOWNTIME_S + 1, LIMIT_DATE_ERROR_S + 1), 1);
+	assert_int_equal(kept_after_boot(LIMIT_DATE_TOLERANCE_S, 1), 1);
+	assert_int_equal(kept_after_boot(LIMIT_DATE_TOLERANCE_S + 1, LIMIT_DATE_ERROR_S), 2);
+	assert_int_equal(kept_after_boot(LIMIT_DATE_TOLERANCE_S + 1, LIMIT_DATE_ERROR_S + 1), 1);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_a_wrong_clock_on_the_node_or_the_leader_removes_nothing_more),
-		TEST(test_a_boot_with_a_very_wrong_clock_removes_nothing_more),
+		TEST(test_a_boot_with_a_wrong_clock_removes_nothing_more),
 		TEST(test_an_older_node_with_a_very_wrong_clock_removes_nothing_more),
 		TEST(test_a_backup_that_a_jump_has_started_displaces_no_other),
-		TEST(test_only_a_recent_boot_after_a_long_pause_is_doubted),
+		TEST(test_only_a_recent_boot_after_a_pause_is_doubted),
 	};
 
 	return RUN_TESTS(tests);
