@@ -492,6 +492,7 @@ static bool services_list_wants(const struct list_state *l, const struct service
 	return !s->pending_delete && filters_match_prefix(l->filters, "id", s->o.id) &&
 	       filters_match_prefix(l->filters, "name", s->spec.name) &&
 	       filters_match(l->filters, "mode", services_mode_name(&s->spec)) &&
+	       filters_match(l->filters, "runtime", "container") &&
 	       filters_match_labels(l->filters, "label", &s->spec.labels);
 }
 

@@ -195,6 +195,47 @@ static bool spec_is_complete(const struct cluster_spec *s)
 	       s->dispatcher.heartbeat_period && s->ca.node_cert_expiry;
 }
 
+/* Returns the member with this name in any case, as json_read() matches it, or NULL. */
+static json_t *member_of(json_t *object, const char *name)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach (object, key, value)
+		if (strcasecmp(key, name) == 0)
+			return value;
+	return NULL;
+}
+
+static bool setting_is_zero(json_t *spec, const char *group, const char *name)
+{
+	const json_t *value = member_of(member_of(spec, group), name);
+
+	return json_is_integer(value) && json_integer_value(value) == 0;
+}
+
+/*
+ * The leader takes an empty value for an omitted one. As in Docker, an explicit 0 selects the
+ * default, and an empty map removes the labels.
+ */
+static void empty_values_read(const struct api_req *r, const struct cluster *c,
+			      struct control_request *ret)
+{
+	json_auto_t *body = json_loadb(buf_text(r->body), r->body->len, 0, NULL);
+	struct cluster_spec *s = ret->cluster;
+
+	ret->clear_labels =
+		c->spec.labels.n && !s->labels.n && json_is_object(member_of(body, "Labels"));
+	if (setting_is_zero(body, "Raft", "SnapshotInterval"))
+		s->raft.snapshot_interval = RAFT_INTERVAL_DEFAULT;
+	if (setting_is_zero(body, "Raft", "LogEntriesForSlowFollowers"))
+		s->raft.log_entries_for_slow_followers = RAFT_TRAILING_DEFAULT;
+	if (setting_is_zero(body, "Dispatcher", "HeartbeatPeriod"))
+		s->dispatcher.heartbeat_period = cluster_heartbeat_ns(&(struct cluster){0});
+	if (setting_is_zero(body, "CAConfig", "NodeCertExpiry"))
+		s->ca.node_cert_expiry = CERT_EXPIRY_DEFAULT_NS;
+}
+
 static int update_parse(struct api_req *r, const struct cluster *c, struct control_request *ret)
 {
 	ret->rotate_worker_token = query_bool(r->query, "rotateWorkerToken", false);
@@ -210,6 +251,7 @@ static int update_parse(struct api_req *r, const struct cluster *c, struct contr
 		spec_zeros_drop_cluster(ret->cluster);
 	else if (!ret->cluster->ca.external && spec_is_complete(ret->cluster))
 		ret->cluster->ca.external = xstrdup("[]");
+	empty_values_read(r, c, ret);
 	if (ret->rotate_worker_token && token_make(c, &ret->worker_token, &r->err) < 0)
 		return r->err.code;
 	return ret->rotate_manager_token ? token_make(c, &ret->manager_token, &r->err) : 0;

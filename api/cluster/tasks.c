@@ -338,6 +338,7 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
 
 	if (!filters_match_prefix(l->filters, "id", o->id) ||
 	    !filters_match(l->filters, "desired-state", task_state_name(t->desired)) ||
+	    !filters_match(l->filters, "runtime", "container") ||
 	    !tasks_owner_matches(&l->services, t->service) ||
 	    !tasks_owner_matches(&l->nodes, t->node) || !tasks_name_matches(l->filters, store, t) ||
 	    !tasks_labels_match(l->filters, store, t) ||

@@ -62,7 +62,7 @@ static const struct flag task_flags[] = {TASK_FLAGS};
 	 "Default node addresses for the routing mesh's ports (\"\" = all)"}, \
 	{"dispatcher-heartbeat", 0, FLAG_DURATION, "Dispatcher heartbeat period (default 5s)"}, \
 	{"encrypt", 0, FLAG_BOOL, "Encrypt all traffic between nodes (the default in a new swarm)"}, \
-	{"max-snapshots", 0, FLAG_UINT, "Stored for compatibility with Docker; has no effect"}, \
+	{"max-snapshots", 0, FLAG_UINT, "Number of additional Raft snapshots to retain; only 0 is accepted"}, \
 	{"progress-deadline", 0, FLAG_DURATION, \
 	 "Time without progress after which a deployment fails (default 10m, 0 = unlimited)"}, \
 	{"snapshot-interval", 0, FLAG_UINT, \

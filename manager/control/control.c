@@ -37,6 +37,7 @@ static const struct field control_request_fields[] = {
 	FIELD_BOOL(T, 8, force, NULL, 0),
 	FIELD_BOOL(T, 9, rotate_worker_token, NULL, 0),
 	FIELD_BOOL(T, 10, rotate_manager_token, NULL, 0),
+	FIELD_BOOL(T, 340, clear_labels, NULL, 0),
 	FIELD_STR(T, 11, worker_token, NULL, FIELD_SECRET),
 	FIELD_STR(T, 12, manager_token, NULL, FIELD_SECRET),
 	FIELD_PTR(T, 13, new_node, NULL, 0, node),

@@ -14,6 +14,11 @@
 #include "model/value/backup_labels.h"
 #include "model/wire/publish_on.h"
 
+static uint64_t old_snapshots_of(const struct cluster_spec *s)
+{
+	return s->raft.keep_old_snapshots ? *s->raft.keep_old_snapshots : 0;
+}
+
 static int control_cluster_spec_check(const struct cluster *old, const struct cluster_spec *s,
 				      struct err *e)
 {
@@ -22,9 +27,11 @@ static int control_cluster_spec_check(const struct cluster *old, const struct cl
 	if (strcmp(s->name, old->spec.name) != 0)
 		return err_set(e, -EINVAL, "the swarm cannot be renamed: its name must be %s",
 			       old->spec.name);
-	/* Invalid defaults that an earlier release stored must not block other changes. */
+	/* What an earlier release has accepted must not block other changes. */
 	if (task_defaults_equal(s->task_defaults, old->spec.task_defaults))
 		checked.task_defaults = NULL;
+	if (old_snapshots_of(s) == old_snapshots_of(&old->spec))
+		checked.raft.keep_old_snapshots = NULL;
 	return cluster_spec_check(&checked, e);
 }
 
@@ -179,6 +186,8 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 	cluster = object_clone(&old->o);
 	if (r->cluster)
 		rc = cluster_spec_update(cluster, r->cluster, e);
+	if (r->clear_labels)
+		strmap_done(&cluster->spec.labels);
 	if (rc == 0 && r->cluster)
 		rc = cluster_ca_update(c, r, cluster, e);
 	if (rc == 0)

@@ -24,6 +24,7 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 			PUBLISH_DEFAULT_FEATURE);
 	feature_use_add(u, r->cluster && r->cluster->standby, FEATURE_DATA_DEFAULTS,
 			STANDBY_DEFAULT_FEATURE);
+	feature_use_add(u, r->clear_labels, FEATURE_SAFE_ACCESS, "removing the swarm's last label");
 	feature_use_add(u, r->ca || r->rotate_unlock_key, FEATURE_KEY_ROTATION,
 			"changing the swarm's CA or unlock key");
 	feature_use_add(u, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,

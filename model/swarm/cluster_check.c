@@ -49,6 +49,12 @@ int cluster_spec_check(const struct cluster_spec *s, struct err *e)
 		return err_set(
 			e, -EINVAL,
 			"the interval of standby copies must be from 1s to 24h, or 0 for none");
+	if (s->raft.keep_old_snapshots && *s->raft.keep_old_snapshots)
+		return err_set(
+			e, -EINVAL,
+			"--max-snapshots (KeepOldSnapshots) must be 0, because managers cannot "
+			"return to an earlier Raft snapshot; keep earlier states with `shoal "
+			"backup enable` or `shoal swarm backup`");
 	if (external_cas_read(s->ca.external, &cas, e) < 0)
 		return -EINVAL;
 	if (s->ca.node_cert_expiry != 0 && s->ca.node_cert_expiry < CERT_EXPIRY_MIN)
