@@ -40,10 +40,11 @@ mount -t overlay -o lowerdir=/var/lib,upperdir=/run/lib,workdir=/run/lib.work li
 truncate --size 16M /run/disk
 mount --bind {base}/home-{node} /home
 mount -t tmpfs log /var/log
-mount -t tmpfs doc /usr/share/doc
-mkdir -p /usr/share/doc/shoal/examples /etc/shoal /home/root
-cp -r {top}/examples/guestbook /usr/share/doc/shoal/examples
-chmod -R a+rX /usr/share/doc /home
+mkdir /run/share /run/share.work
+mount -t overlay -o lowerdir=/usr/share,upperdir=/run/share,workdir=/run/share.work share /usr/share
+mkdir -p /usr/share/shoal/examples /etc/shoal /home/root
+cp -r {top}/examples/guestbook /usr/share/shoal/examples
+chmod -R a+rX /usr/share/shoal /home
 ln -sf {dir}/{node}/daemon.json /etc/shoal/daemon.json
 echo '127.0.0.1 localhost {node}' >/etc/hosts
 sed -i '/^root:/s|:/root:|:/home/root:|; /^admin:/d' /etc/passwd
@@ -71,7 +72,7 @@ LOCAL = [
     (r"https://chat\.example\.com", f"http://{HUB}:{CHAT_PORT}"),
     ("REPOSITORY", "/home/admin/origin"),
     ("/dev/sdb|LABEL=shoal", "/run/disk"),
-    ("--snapshot STATE", '--snapshot "$STATE"'),
+    ("--snapshot 3f9a61c2", '--snapshot "$STATE"'),
     ("YOUR_KEY", "user-of-s3"),
     ("YOUR_SECRET", SECRET),
     (r"=%s\\n' YOUR_TOKEN", rf"=%s\\nurl=%s\\n' {TOKEN} {CLOUDFLARE_URL}"),
