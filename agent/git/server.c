@@ -8,6 +8,7 @@
 #include "agent/engine/engine_pull.h"
 #include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/git.h"
+#include "base/metadata_addr.h"
 #include "base/nss/nss.h"
 #include "base/str.h"
 #include "base/text/base64.h"
@@ -78,7 +79,7 @@ void git_server_done(struct git_server *s)
 static bool address_is_local(struct net_ip ip)
 {
 	ip = net_ip_unmap(ip);
-	return net_ip_is_loopback(&ip) || net_ip_is_link_local(&ip) ||
+	return net_ip_is_loopback(&ip) || net_ip_is_link_local(&ip) || net_ip_is_metadata(&ip) ||
 	       net_ip_equal(&ip, &(struct net_ip){.family = ip.family});
 }
 

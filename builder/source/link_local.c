@@ -4,6 +4,7 @@
 #include "builder/source/link_local.h"
 
 #include "base/addr.h"
+#include "base/metadata_addr.h"
 #include "base/str.h"
 
 #define DNS_PORT 53
@@ -22,7 +23,7 @@ int source_peer_check(const struct sockaddr *to, struct err *e)
 	if (net_ip_from_sockaddr(to, &ip, &port) < 0 || port == DNS_PORT)
 		return 0;
 	ip = net_ip_unmap(ip);
-	if (!net_ip_is_link_local(&ip))
+	if (!net_ip_is_link_local(&ip) && !net_ip_is_metadata(&ip))
 		return 0;
 	return err_set(e, -EPERM,
 		       "%s is a link-local address, which a build reaches only with --network=host",

@@ -5,17 +5,16 @@
 
 #include <string.h>
 
+#include "base/metadata_addr.h"
 #include "model/value/labels.h"
 #include "model/wire/service_policy.h"
 
 #define DNS_PORT 53
 #define NTP_PORT 123
-#define LINK_LOCAL_BITS 16
 
 static bool rule_needs_access(const struct netpolicy_rule *r)
 {
-	if (r->range.ip.family != AF_INET || r->range.len < LINK_LOCAL_BITS ||
-	    !net_ip_is_link_local(&r->range.ip))
+	if (!net_prefix_is_metadata(&r->range))
 		return false;
 	if (!r->protocol || r->first != r->last)
 		return true;

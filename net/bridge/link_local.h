@@ -1,5 +1,5 @@
 /*
- * Keeps containers from link-local addresses (169.254.0.0/16, RFC 3927).
+ * Keeps containers from link-local addresses, and the others of base/metadata_addr.h.
  *
  * Clouds serve a host's credentials at such an address, and NAT makes a container look like its
  * host. The filter is in the host's namespace, because a container with CAP_NET_RAW can bypass the

@@ -39,10 +39,10 @@ bool sandbox_link_local_update(struct net_sandbox *sandbox, const struct contain
 
 	LIST_EACH (at, &sandbox->eps) {
 		struct net_ep *ep = *at;
-		bool exempt = !c->link_local_closed && hostnet_is(ep->net, "bridge") &&
-			      ep->ip[0].ip.family;
+		bool exempt = !c->link_local_closed && hostnet_is(ep->net, "bridge");
 
-		changed |= ep->link_local != exempt;
+		/* An endpoint that is made again may have gained an IPv6 address. */
+		changed |= ep->link_local != exempt || (exempt && !ep->made);
 		ep->link_local = exempt;
 	}
 	return changed;
@@ -58,10 +58,13 @@ void network_container_link_local_changed(struct engine *engine, const struct co
 
 static void link_local_add(const struct net_ep *ep, struct net_members *ret)
 {
-	struct net_borrower *exempt = LIST_ADD(&ret->link_local);
+	for (size_t at = 0; at < ARRAY_LEN(ep->ip); at++) {
+		struct net_borrower exempt = {.ip = ep->ip[at].ip};
 
-	exempt->ip = ep->ip[0].ip;
-	memcpy(exempt->bridge, ep->net->settings.device, sizeof exempt->bridge);
+		memcpy(exempt.bridge, ep->net->settings.device, sizeof exempt.bridge);
+		if (exempt.ip.family)
+			*LIST_ADD(&ret->link_local) = exempt;
+	}
 }
 
 static void borrower_add(const struct net_ep *ep, struct net_members *ret)

@@ -7,6 +7,7 @@
 
 #include "agent/network/overlay/policy_resolve.h"
 #include "agent/network/trace/trace.h"
+#include "base/metadata_addr.h"
 #include "model/value/labels.h"
 #include "model/wire/session.h"
 
@@ -97,7 +98,7 @@ static bool link_local_is_filtered(const struct trace_target *to)
 	const char *protocol = port_protocol_name(to->protocol);
 	bool udp = strcmp(protocol, "udp") == 0;
 
-	if (to->ip.family != AF_INET || !net_ip_is_link_local(&to->ip))
+	if (!net_ip_is_metadata(&to->ip))
 		return false;
 	return !(to->port == DNS_PORT && (udp || strcmp(protocol, "tcp") == 0)) &&
 	       !(to->port == NTP_PORT && udp);

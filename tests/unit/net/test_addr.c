@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/addr.h"
+#include "base/metadata_addr.h"
 #include "net/kernel/host.h"
 
 static void prefixes(void **state)
@@ -147,11 +148,38 @@ static void only_routable_addresses_are_public(void **state)
 	}
 }
 
+static void metadata_addresses_are_those_of_the_clouds(void **state)
+{
+	static const char *const inside[] = {"169.254.0.0/16",        "100.100.100.200/32",
+					     "168.63.129.16/32",      "192.0.0.192/32",
+					     "fd00:ec2::254/128",     "fd00:ec2::23/128",
+					     "fd20:ce::254/128",      "fd00:42::42/128",
+					     "fd00:a9fe:a9fe::1/128", "fd00:c1::a9fe:a9fe/128"};
+	static const char *const others[] = {"0.0.0.0/0",        "169.254.0.0/15",
+					     "168.63.129.16/31", "100.100.100.100/32",
+					     "fd00::/8",         "fd00:42::1/128"};
+	struct net_prefix p;
+
+	for (size_t i = 0; i < ARRAY_LEN(inside); i++) {
+		assert_int_equal(net_prefix_parse(inside[i], &p), 0);
+		assert_true(net_prefix_is_metadata(&p) && net_ip_is_metadata(&p.ip));
+	}
+	for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+		assert_int_equal(net_prefix_parse(others[i], &p), 0);
+		assert_false(net_prefix_is_metadata(&p));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(prefixes),  TEST(overlaps), TEST(macs),
-		TEST(sockaddrs), TEST(tags),     TEST(only_routable_addresses_are_public),
+		TEST(prefixes),
+		TEST(overlaps),
+		TEST(macs),
+		TEST(sockaddrs),
+		TEST(tags),
+		TEST(only_routable_addresses_are_public),
+		TEST(metadata_addresses_are_those_of_the_clouds),
 	};
 
 	return RUN_TESTS(tests);

@@ -5,6 +5,7 @@
  */
 #include "unit/net/place.h"
 
+#include "net/bridge/rules.h"
 #include "net/kernel/link.h"
 #include "net/kernel/netns.h"
 #include "net/firewall/foreign_firewall.h"
@@ -162,6 +163,14 @@ static void an_internal_network_has_no_way_out(void **state)
 	place_done(&p);
 }
 
+static void ipv6_uplink_add(const struct place *p)
+{
+	world_run(p->host, "ip addr add 2001:db8::1/64 dev $(ip -o -4 addr show | "
+			   "grep 192.0.2.1 | cut -d' ' -f2) nodad");
+	world_run(p->outside, "ip addr add 2001:db8::2/64 dev $(ip -o -4 addr show | "
+			      "grep 192.0.2.2 | cut -d' ' -f2) nodad");
+}
+
 static void ipv6_works_where_a_network_has_it(void **state)
 {
 	struct place p = place_new();
@@ -177,10 +186,7 @@ static void ipv6_works_where_a_network_has_it(void **state)
 				  .gateway6 = ip_of("fd00:30::1")};
 	char peer[NET_IP_TEXT];
 
-	world_run(p.host, "ip addr add 2001:db8::1/64 dev $(ip -o -4 addr show | "
-			  "grep 192.0.2.1 | cut -d' ' -f2) nodad");
-	world_run(p.outside, "ip addr add 2001:db8::2/64 dev $(ip -o -4 addr show | "
-			     "grep 192.0.2.2 | cut -d' ' -f2) nodad");
+	ipv6_uplink_add(&p);
 	a.ip6 = prefix_of("fd00:30::1/64");
 	bridge_make(&p, &a);
 	assert_ok(net_endpoint_create(&p.h, &s, &ep, NULL, &e), &e);
@@ -189,6 +195,44 @@ static void ipv6_works_where_a_network_has_it(void **state)
 	assert_true(world_tcp(p.host, ep.netns_fd, "fd00:30::2", NULL));
 	world_shows(ep.netns_fd, "0", "cat /proc/sys/net/ipv6/conf/eth0/accept_ra");
 	world_shows(p.host, "0", "cat /proc/sys/net/ipv6/conf/shoal0/accept_ra");
+	close(ep.netns_fd);
+	place_done(&p);
+}
+
+/* The mocks are in `outside`, at addresses of the filtered ranges that no cloud uses. */
+static void metadata_addresses_are_closed_to_all_but_exempt_containers(void **state)
+{
+	static const char *const mocks[] = {"169.254.77.1", "fd00:ec2::77"};
+	static const char *const neighbours[] = {"198.51.100.1", "fd00:ec3::77"};
+	struct place p = place_new();
+	struct net_bridge a = bridge_a();
+	struct net_endpoint ep = {.id = ID_A,
+				  .ifname = "eth0",
+				  .netns_fd = world_netns(),
+				  .ip4 = prefix_of("172.30.0.2/16"),
+				  .ip6 = prefix_of("fd00:30::2/64"),
+				  .gateway4 = ip_of("172.30.0.1"),
+				  .gateway6 = ip_of("fd00:30::1")};
+	struct net_borrower exempt[] = {{"shoal0", ep.ip4.ip}, {"shoal0", ep.ip6.ip}};
+	struct err e = ERR_INIT;
+
+	ipv6_uplink_add(&p);
+	world_run(p.host, "ip route add default via 2001:db8::2");
+	a.ip6 = prefix_of("fd00:30::1/64");
+	bridge_make(&p, &a);
+	assert_ok(net_endpoint_create(&p.h, &(struct net_segment){.bridge = a.name}, &ep, NULL, &e),
+		  &e);
+	world_shows(p.host, "168.63.129.16", "nft list chain inet shoal_test1 link_local_check");
+	for (size_t i = 0; i < ARRAY_LEN(mocks); i++) {
+		world_run(p.outside, "for a in %s %s; do ip addr add $a dev lo %s; done", mocks[i],
+			  neighbours[i], i ? "nodad" : "");
+		assert_true(world_tcp(ep.netns_fd, p.outside, neighbours[i], NULL));
+		assert_true(world_tcp(p.host, p.outside, mocks[i], NULL));
+		assert_blocked(world_tcp(ep.netns_fd, p.outside, mocks[i], NULL));
+	}
+	assert_ok(net_members_set(&p.h, &(struct net_members){.link_local = {exempt, 2}}, &e), &e);
+	for (size_t i = 0; i < ARRAY_LEN(mocks); i++)
+		assert_true(world_tcp(ep.netns_fd, p.outside, mocks[i], NULL));
 	close(ep.netns_fd);
 	place_done(&p);
 }
@@ -431,6 +475,7 @@ int main(void)
 		TEST(without_icc_the_containers_of_a_network_are_apart),
 		TEST(an_internal_network_has_no_way_out),
 		TEST(ipv6_works_where_a_network_has_it),
+		TEST(metadata_addresses_are_closed_to_all_but_exempt_containers),
 		TEST(every_call_twice_is_as_once),
 		TEST(a_running_connection_survives_a_second_create),
 		TEST(what_is_not_ours_is_left_alone),
