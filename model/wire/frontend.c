@@ -16,6 +16,7 @@
 #include "model/swarm/status_codes.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
+#include "model/value/sysctls.h"
 #include "model/wire/publish_on.h"
 #include "model/wire/service_policy.h"
 
@@ -158,6 +159,15 @@ enum task_route frontend_task_route(const struct service *s, const struct task *
 	return TASK_ROUTE_NAMED_PORT;
 }
 
+/* Returns whether the service's tasks can be reached through this virtual address. */
+static bool vip_is_usable(const struct service *s, const struct virtual_ip *vip)
+{
+	const struct container_spec *c = s->spec.task.container;
+
+	return vip->address &&
+	       !(strchr(vip->address, ':') && c && sysctls_disable_ipv6(&c->sysctls));
+}
+
 static void frontend_mesh_fill(const struct service *s, const char *publish_on,
 			       struct session_frontend *f)
 {
@@ -167,7 +177,7 @@ static void frontend_mesh_fill(const struct service *s, const char *publish_on,
 	publish_on_resolve(&s->spec.labels, publish_on, &f->on);
 	f->filtered = service_spec_policy(&s->spec).from != NULL;
 	LIST_EACH (vip, &s->endpoint.vips)
-		f->ipv6 |= strchr(str_or_empty(vip->address), ':') != NULL;
+		f->ipv6 |= vip_is_usable(s, vip) && strchr(vip->address, ':');
 	f->translate = label_is(&s->spec.labels, PUBLISH_CLIENT_LABEL, "translate");
 }
 
@@ -179,7 +189,7 @@ static void frontend_network_fill(const struct service *s, const char *network,
 	STRS_EACH (name, &f->names)
 		(void)strset_add(&names, name, strlen(name));
 	LIST_EACH (vip, &s->endpoint.vips)
-		if (vip->address && strcmp(str_or_empty(vip->network), network) == 0)
+		if (vip_is_usable(s, vip) && strcmp(str_or_empty(vip->network), network) == 0)
 			strs_add(&f->vips, vip->address);
 	LIST_EACH (a, &s->spec.task.networks) {
 		if (strcmp(str_or_empty(a->target), network) != 0)

@@ -113,7 +113,7 @@ def test_a_container_without_ipv6_is_not_announced_with_it(swarm):
     swarm.service("m1", "task-off", 1, networks=["mixed"],
                   ContainerSpec={"Image": IMAGE, "StopGracePeriod": 1, "Sysctls": {off: "1"}})
     swarm.inside("w1", "docker", "run", "-d", "--name", "alone-off", "--net", "mixed", "--sysctl", f"{off}=1", IMAGE)
-    for name in "tasks.task-off", "alone-off":
+    for name in "task-off", "tasks.task-off", "alone-off":
         wait_for(name, lambda n=name: asked(swarm, client, "A", n))
         assert not asked(swarm, client, "AAAA", name)
 

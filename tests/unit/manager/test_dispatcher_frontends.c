@@ -4,6 +4,7 @@
 #include "base/limits/network/balancer.h"
 #include "base/limits/swarm/stream.h"
 #include "manager/rules/label_check.h"
+#include "model/value/sysctls.h"
 #include "unit/manager/dispatcher_rig.h"
 
 /* Commits, and waits long enough for the change to reach all agents of a small swarm. */
@@ -33,6 +34,25 @@ static void a_service_without_tasks_has_a_front(void **state)
 	SERVICE_EDIT(1)->pending_delete = true;
 	spread();
 	assert_null(entry(OVERLAY, SERVICE(1)));
+}
+
+static void a_service_without_ipv6_has_no_virtual_address_for_it(void **state)
+{
+	struct service *s = service_make(1);
+
+	vip_add(s, 1);
+	vip_add(s, 2);
+	str_set(&s->endpoint.vips.v[1].address, "fd00:2::1/64");
+	port_add(s, 8080);
+	if (!s->spec.task.container)
+		s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
+	spread();
+	assert_int_equal(entry(OVERLAY, SERVICE(1))->frontend->vips.n, 2);
+	assert_true(entry(MESH, SERVICE(1))->frontend->ipv6);
+	strmap_set(&SERVICE_EDIT(1)->spec.task.container->sysctls, SYSCTL_IPV6_OFF, "1");
+	spread();
+	assert_int_equal(entry(OVERLAY, SERVICE(1))->frontend->vips.n, 1);
+	assert_false(entry(MESH, SERVICE(1))->frontend->ipv6);
 }
 
 static void a_dnsrr_service_without_tasks_has_its_names(void **state)
@@ -191,6 +211,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_service_without_tasks_has_a_front),
+		SWARM_TEST(a_service_without_ipv6_has_no_virtual_address_for_it),
 		SWARM_TEST(a_dnsrr_service_without_tasks_has_its_names),
 		SWARM_TEST(the_mesh_is_empty_unless_a_port_is_published),
 		SWARM_TEST(a_restarted_manager_derives_the_same),
