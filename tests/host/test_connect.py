@@ -213,4 +213,10 @@ def test_links_in_the_default_network(daemon, name):
     moved = joined(daemon, "db")["bridge"]["IPAddress"]
     assert moved != address
     wait_for("the link follows", lambda: inside(daemon, name, "grep my-db /etc/hosts | cut -f1") == moved)
+    for deed in ("disconnect", "connect"):
+        daemon.docker("network", deed, "bridge", "db")
+    again = joined(daemon, "db")["bridge"]["IPAddress"]
+    assert again != moved
+    wait_for("the link follows a running container",
+             lambda: inside(daemon, name, "grep my-db /etc/hosts | cut -f1") == again)
     assert "could not get container" in daemon.run("create", "--link", "nobody", IMAGE).stderr

@@ -25,6 +25,7 @@ struct follow {
 	struct container *c;
 	struct net_sandbox *sandbox;
 	int udp, tcp;
+	size_t had_eps; /* before a connect or disconnect */
 	bool had_dns;
 	bool changed; /* its files may be out of date */
 	bool resolv;  /* resolv.conf must be rewritten */
@@ -158,6 +159,8 @@ static void follow_reserved(void *arg, int status, const struct err *e)
 			    *next = sandbox_gateway_next(f->sandbox, f->c);
 
 	follow_note(f, status, e);
+	if (f->had_eps < f->sandbox->eps.n)
+		links_refresh(f->nets, f->c);
 	f->moved = now != next;
 	f->rebinds = !eps_publish_alike(now, next);
 	if (f->moved)
@@ -176,6 +179,7 @@ static struct follow *follow_new(struct engine *engine, struct container *c, eng
 	f->c = c;
 	f->sandbox = sandbox_get(f->nets, c->id);
 	f->udp = f->tcp = -1;
+	f->had_eps = SIZE_MAX;
 	f->had_dns = sandbox_has_dns(f->sandbox);
 	f->done = done;
 	f->arg = arg;
@@ -208,6 +212,7 @@ void network_container_follow(struct engine *engine, struct container *c, engine
 	struct follow *f = follow_new(engine, c, done, arg);
 
 	f->changed = true;
+	f->had_eps = f->sandbox->eps.n;
 	sandbox_prepare(f->nets, c, follow_reserved, f);
 }
 
