@@ -39,6 +39,7 @@
 #define TAG_UNCHECKED "shoal-unchecked"
 #define HISTORY_BYTES 6
 #define SHORT_ID_LEN 8
+#define RESTIC_WITH_ANY_LINKS "restic 0.17" /* saves a link's target that is not UTF-8 */
 
 struct backup {
 	struct repository_work w;
@@ -49,6 +50,7 @@ struct backup {
 	char *unsaved;                     /* see struct host_sources */
 	struct strs unchecked; /* the snapshots that are left to forget; the last is a parent */
 	unsigned attempts;     /* snapshots that it has taken */
+	struct err link_err; /* the snapshot's refusal of a link, while restic's version is read */
 	struct cancel cancel;
 	char *repository_id;
 	struct strs stamp; /* the arguments with the snapshot's date and number */
@@ -518,13 +520,38 @@ static void backup_on_listed(void *arg, int status, struct buf *output, const st
 	engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
 }
 
+/* Takes the snapshot again if restic is recent enough for the link that has failed it. */
+static void backup_on_version(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup *b = arg;
+
+	b->w.restic = NULL;
+	b->files.any_links = status == 0 && str_has_prefix(buf_text(output), "restic ") &&
+			     strverscmp(buf_text(output), RESTIC_WITH_ANY_LINKS) >= 0;
+	if (repository_work_fails(&b->w, b->files.any_links ? 0 : -EILSEQ, &b->link_err)) {
+		backup_end(b);
+		return;
+	}
+	b->attempts--;
+	backup_snapshot(b);
+}
+
 static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t bytes,
 			       const struct err *e)
 {
 	static const char *const args[] = {"snapshots", "--json", "--tag=" RESTIC_TAG_SHOAL, NULL};
+	static const char *const version[] = {"version", NULL};
 	struct backup *b = arg;
 
 	b->snapshot = NULL;
+	if (status == -EILSEQ && !b->files.any_links && !b->w.err.code) {
+		b->link_err = *e;
+		repository_work_run(&b->w, &(struct restic_command){.args = version,
+								    .read_only = true,
+								    .output_max = LIMIT_TOOL_LINE,
+								    .done = backup_on_version});
+		return;
+	}
 	if (repository_work_fails(&b->w, status, e)) {
 		backup_end(b);
 		return;

@@ -383,7 +383,7 @@ struct snapshot *snapshot_take_for_backup(struct activity *x, struct backup_file
 			       .from = xasprintf("%s/volumes", x->engine->config.data_root),
 			       .to = xasprintf("%s/" COPY_SNAPSHOT, dir),
 			       .scan_file = xasprintf("%s/" COPY_SNAPSHOT_SCAN, dir)};
-	s->mirror = (struct mirror){.for_restic = files != NULL,
+	s->mirror = (struct mirror){.utf8_links = files && !files->any_links,
 				    .from = s->from,
 				    .to = s->to,
 				    .volumes = &x->order.volumes,

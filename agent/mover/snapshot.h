@@ -23,6 +23,7 @@ struct snapshot *snapshot_take(struct activity *x, snapshot_done done, void *arg
 struct backup_files {
 	int lock;         /* on the copy (idle_snapshots.h), or -1 */
 	bool shares_disk; /* the repository is a directory on the file system of the copy */
+	bool any_links;   /* restic is known to save a link whose target is not UTF-8 */
 	struct host_sources sources;
 	struct in_place in_place;
 };

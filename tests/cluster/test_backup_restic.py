@@ -298,3 +298,13 @@ def test_sftp_works_and_a_wrong_host_key_is_named(swarm, db):
         ok(swarm, "m1", "backup", "restore", "db")
         assert db.read() == "saved/saved"
         ok(swarm, "m1", "backup", "disable")
+
+
+@pytest.mark.parametrize("swarm", ["release"], indirect=True)
+def test_a_link_whose_target_is_not_utf8_is_saved_and_restored(swarm, db, repository):
+    (link := volume_path(swarm, "m1", "db_data") / "link").symlink_to(target := os.fsdecode(b"caf\xe9"))
+    saved = back_up(swarm, db, "saved")
+    link.unlink()
+    ok(swarm, "m1", "backup", "restore", f"--snapshot={saved}", "db")
+    assert os.readlink(link) == target
+    link.unlink()

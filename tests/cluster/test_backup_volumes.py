@@ -93,6 +93,8 @@ def test_a_restore_and_plain_restic_reproduce_the_files(swarm, repository):
 
 @pytest.mark.slow
 def test_a_link_that_restic_would_change_fails_every_backup(swarm, repository):
+    if not subprocess.check_output(["restic", "version"], text=True).startswith("restic 0.14"):
+        pytest.skip("the host's restic saves such links")
     db = Ledger(swarm, "latin", ON_M1, YEARLY)
     (link := volume_path(swarm, "m1", "latin_data") / "link").symlink_to(os.fsdecode(b"caf\xe9"))
     for _ in range(2):

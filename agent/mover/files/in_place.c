@@ -114,8 +114,7 @@ static void level_finish(struct planning *x, const struct scanned_file *f,
 							 .ctime_ns = ctime_of(f)};
 }
 
-/* restic 0.14 would change any other target, so the link is left to the mirror, which refuses it.
- */
+/* restic 0.14 would change any other target, so such a link is left to the mirror's check. */
 static bool link_is_utf8(const struct scanned_file *f)
 {
 	char target[PATH_MAX];

@@ -135,10 +135,11 @@ static int file_mirror(struct mirroring *x, const struct scanned_file *f, struct
 
 	if (link && readlinkat(f->fd, "", link, PATH_MAX - 1) < 0)
 		return err_sys(e, "cannot read the link %.300s", f->path);
-	if (link && x->m->for_restic && !utf8_is_valid(link, strlen(link)))
+	if (link && x->m->utf8_links && !utf8_is_valid(link, strlen(link)))
 		return err_set(e, -EILSEQ,
-			       "restic cannot save the link %.300s, whose target is not UTF-8; "
-			       "change or remove the link",
+			       "this node's restic cannot save the link %.300s, whose target is "
+			       "not UTF-8; "
+			       "install restic 0.17 or later, or change the link",
 			       f->path);
 	meta.link = link;
 	rc = create_entry(&t, &meta, CREATE_REPLACE_TREE, NULL, e);

@@ -19,7 +19,7 @@ struct mirror {
 	struct in_place *in_place; /* the files that it does not copy, or NULL */
 	uint64_t spare;            /* bytes to leave free, if more than LIMIT_MIRROR_SPARE */
 	bool lacks_reflinks;
-	bool for_restic; /* it refuses a link whose target restic 0.14 would change silently */
+	bool utf8_links; /* it returns -EILSEQ for a link that restic 0.14 would change silently */
 	bool skip_sync;  /* a live pass settles no further files; see SCAN_AGAIN */
 
 	/* Of the latest pass. Work is in bytes, with a fixed amount for each file. */
