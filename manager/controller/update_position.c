@@ -339,7 +339,9 @@ static bool failed_earlier(const struct position_context *ctx, const struct slot
 	if (newer && !finished_before_run(ctx, newer))
 		return newer->update && newer->update->failed && task_is_live(newer) &&
 		       !task_is_ready(newer);
-	return task_has_finished(last) && last->status.state != TASK_COMPLETE;
+	if (!task_has_finished(last)) /* a pause has stopped it, and the old task has ended since */
+		return !task_is_wanted(last) && last->update && !last->update->up;
+	return last->status.state != TASK_COMPLETE;
 }
 
 /*

@@ -674,6 +674,30 @@ static void a_server_that_exits_with_0_does_not_resume_its_update(void **state)
 	assert_serving("v1", 1);
 }
 
+static enum task_state stays_preparing(struct controllers *unused, const struct task *t)
+{
+	return has_image(t, "v2") ? TASK_PREPARING : by_image(c, t);
+}
+
+static void a_resumed_update_fills_a_slot_whose_old_task_has_ended_meanwhile(void **state)
+{
+	struct service *s = web_make(1, "pause", "stop-first");
+
+	service_restart(s, RESTART_NONE, 0, 0, 0);
+	strmap_set(&s->spec.labels, UPDATE_DEADLINE_LABEL, "1m");
+	create(s);
+	c->fate = stays_preparing;
+	submit(edit("web", "v2"));
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	task_report(c, newest("v1"), TASK_FAILED);
+	pass(MINUTE);
+	c->fate = by_image;
+	submit(edit("web", NULL));
+	pass(MINUTE);
+	assert_serving("v2", 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -715,6 +739,7 @@ int main(void)
 		CASE(canaries_do_not_bring_the_last_good_version_back_to_a_volume),
 		CASE(a_migration_is_retried_with_the_new_version_until_it_completes),
 		CASE(a_server_that_exits_with_0_does_not_resume_its_update),
+		CASE(a_resumed_update_fills_a_slot_whose_old_task_has_ended_meanwhile),
 	};
 
 	return RUN_TESTS(tests);

@@ -55,6 +55,16 @@ static bool is_rolled_back(const struct service *s, const struct task *t)
 	       t->template_version != s->template_version;
 }
 
+/* A pause stops the new task `other`. Its update is void if `kept` meets the new constraints later.
+ */
+static bool is_needless(struct controllers *c, const struct service *s, const struct task *other,
+			const struct task *kept)
+{
+	return other->update && !other->update->up && !task_is_wanted(other) &&
+	       kept->template_version != s->template_version &&
+	       service_task_is_current(c->store, s, kept);
+}
+
 /* Returns true if the task is the last of its slot or node, and its policy allows no restart. */
 static bool has_ended(struct controllers *c, const struct task *t)
 {
@@ -73,7 +83,8 @@ static bool has_ended(struct controllers *c, const struct task *t)
 	while ((other = store_walk_next(&w)))
 		if (task_same_place(t, other) && task_iteration(t) == task_iteration(other) &&
 		    other->desired != TASK_REMOVE && other->o.created > t->o.created &&
-		    !is_abandoned(other) && !is_rolled_back(s, other))
+		    !is_abandoned(other) && !is_rolled_back(s, other) &&
+		    !is_needless(c, s, other, t))
 			return false;
 	return true;
 }
