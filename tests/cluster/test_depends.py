@@ -6,8 +6,9 @@ they wait: the new one knows what is waited for, says so, and opens when it has 
 import subprocess
 
 import pytest
+from recoverylib import succeed
 from swarmlib import BIN, IMAGE
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.parametrize("swarm", [(3, 0)], indirect=True), pytest.mark.slow]
 
@@ -115,3 +116,20 @@ def test_a_leader_dies_while_an_update_waits(swarm):
     assert len(completed(swarm, node)) == 2
     for task in live(swarm, node, "web"):
         assert task["ID"] not in before and task["CreatedAt"] > second
+
+
+def test_the_health_check_of_an_image_counts_for_service_healthy(swarm):
+    leader = swarm.leader()
+    (context := swarm.base / "checked").mkdir()
+    (context / "Dockerfile").write_text(
+        f"FROM {IMAGE}\nHEALTHCHECK --interval=100ms --retries=9999 CMD test -e /up\n")
+    succeed(swarm, leader, "build", "--quiet", "--tag=checked", context)
+    create = "service", "create", "--detach", "--no-resolve-image", "--stop-grace-period=0s"
+    succeed(swarm, leader, *create, "--name=s_store", f"--constraint=node.hostname=={leader}", "checked",
+            "sleep", "999")
+    succeed(swarm, leader, *create, "--name=s_client", "--label=shoal.depends_on=s_store:service_healthy", IMAGE,
+            "sleep", "999")
+    container = wait_for("the container", lambda: succeed(swarm, leader, "ps", "-q", "--filter=name=s_store").strip())
+    assert_stays("the client waits", lambda: not swarm.tasks(leader, "s_client"), 2)
+    succeed(swarm, leader, "exec", container, "touch", "/up")
+    swarm.wait_running(leader, "s_client", 1)
