@@ -114,6 +114,19 @@ static void uncopied_mounts_warn(struct control *c, const struct service_spec *s
 	}
 }
 
+/* Completes the reason in `e`. The managers learn of an image's VOLUME only from a task. */
+static int label_refuse(const struct service *svc, const char *label, struct err *e)
+{
+	const struct err why = *e;
+
+	return err_set(e, why.code, "service %s cannot have the label %s: %s%s", svc->spec.name,
+		       label, why.msg,
+		       service_data_mount(svc)
+			       ? ""
+			       : ". If its data is in an unnamed volume, give that a name, or add "
+				 "the label once a task has written to it");
+}
+
 void control_protection_prepare(const struct control *c, struct service_spec *spec)
 {
 	if (labels_protect_volumes(&spec->labels) && spec->mode.replicated &&
@@ -125,20 +138,23 @@ void control_protection_prepare(const struct control *c, struct service_spec *sp
 int control_protection_check(struct control *c, const struct service *old,
 			     const struct service_spec *spec, struct err *e)
 {
-	const struct service as = {.spec = *spec, .facts = old ? old->facts : NULL};
+	struct service as = {.spec = *spec, .facts = old ? old->facts : NULL};
+	const struct bindings *kept;
 	struct strmap volumes = {0};
 
 	if (!labels_mention_protection(&spec->labels))
 		return 0;
+	if (!old && (kept = service_bindings_find(c->view, spec)))
+		as.facts = kept->facts;
 	if (placement_check(spec, e) < 0 || failover_check(c->view, old, spec, e) < 0)
 		return -EINVAL;
 	if (!labels_protect_volumes(&spec->labels))
 		return 0;
 	if (labels_ask_for(&spec->labels, STANDBY_LABEL) &&
 	    slot_volumes_read(&as, 1, &volumes, e) < 0)
-		return err_wrap(e, "service %s cannot have the label " STANDBY_LABEL, spec->name);
+		return label_refuse(&as, STANDBY_LABEL, e);
 	if (!volumes.n && slot_backup_data_read(&as, 1, &volumes, e) < 0)
-		return err_wrap(e, "service %s cannot have the label " BACKUP_LABEL, spec->name);
+		return label_refuse(&as, BACKUP_LABEL, e);
 	strmap_done(&volumes);
 	if (slots_limit_check(c->view, old, spec, e) < 0)
 		return -EINVAL;

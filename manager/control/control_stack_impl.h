@@ -91,6 +91,9 @@ void stack_services_apply(struct stack_change *x);
 void stack_protection_inherit(struct stack_change *x, struct service_spec *spec);
 /* Warns about the volumes of pruned services that stay in use with weaker protection. */
 void stack_protection_warn(struct stack_change *x);
+/* Refuses to replace a service under another name if the data in its unnamed volumes stays behind.
+ */
+void stack_renames_check(struct stack_change *x);
 
 /* Sets x->target for a rollback. */
 int stack_target_find(struct stack_change *x, struct err *e);

@@ -10,6 +10,7 @@
 #include "manager/rules/service_protection.h"
 #include "model/service/mount.h"
 #include "model/service/service_data.h"
+#include "model/swarm/grant.h"
 #include "model/value/backup_labels.h"
 #include "model/value/sticky.h"
 
@@ -23,6 +24,66 @@ static const struct service *pruned_next(const struct stack_change *x, struct st
 		    !stack_service_find(x->view, x->request->name, s->spec.name))
 			break;
 	return s;
+}
+
+/* Returns whether both run an image of the same name, whatever its tag. */
+static bool services_share_image(const struct service *a, const struct service *b)
+{
+	auto_free char *ours = grant_image_repository(str_or_empty(a->spec.task.container->image));
+	auto_free char *theirs =
+		grant_image_repository(str_or_empty(b->spec.task.container->image));
+
+	return ours && str_same(ours, theirs);
+}
+
+/* Returns an unnamed volume with data of `old` at whose path `added` would find none, or NULL. */
+static const struct mount *abandoned_volume_find(const struct service *old,
+						 const struct service *added)
+{
+	SERVICE_MOUNTS_EACH (had, old) {
+		bool provided = service_mounts_source(old, had->source) || !str_is_set(had->source);
+
+		SERVICE_MOUNTS_EACH (m, added)
+			provided |= !mount_is_anonymous(m) && mount_has_target(m, had->target);
+		if (!provided)
+			return had;
+	}
+	return NULL;
+}
+
+/* Reports an error if a new service with the image of the removed `old` would lack its data. */
+static void rename_check(struct stack_change *x, const struct service *old)
+{
+	LIST_EACH (spec, &x->content->services) {
+		const struct service *added =
+			stack_service_find(x->view, x->request->name, spec->name);
+		auto_free char *volume = NULL;
+		const struct mount *m;
+
+		if (!added || stack_service_before(x, spec->name) ||
+		    !(m = abandoned_volume_find(old, added)) || !services_share_image(old, added))
+			continue;
+		volume = unnamed_volume_name(old->spec.name, 1, m->target);
+		stack_note_add(
+			x, KIND_SERVICE, spec->name, NULL, -EINVAL,
+			"service %s would replace %s without its data, which is in the "
+			"unnamed volume %s: keep the old name, or mount that volume at %.200s "
+			"as an external one. To start empty, first run `shoal service rm %s`",
+			spec->name, old->spec.name, volume, m->target, old->spec.name);
+		return;
+	}
+}
+
+void stack_renames_check(struct stack_change *x)
+{
+	const struct service *s;
+	struct store_search w;
+
+	stack_members_start(&w, x->control->view, KIND_SERVICE, x->request->name);
+	while (!x->target && (s = stack_members_next(&w, x->request->name)))
+		if (s->facts && s->facts->written.n &&
+		    !stack_service_find(x->view, x->request->name, s->spec.name))
+			rename_check(x, s);
 }
 
 static void warnings_note(struct stack_change *x, const char *service, const struct strs *warnings)

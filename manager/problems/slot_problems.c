@@ -18,6 +18,7 @@
 #include "manager/rules/maintenance.h"
 #include "manager/rules/repository_check.h"
 #include "manager/rules/snapshot_doubts.h"
+#include "model/service/service_data.h"
 #include "model/swarm/retention_delay.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
@@ -327,6 +328,64 @@ static void retention_check(const struct service *svc, const struct problem_sink
 	problem_report(sink, &draft, "%s may soon lose old snapshots", svc->spec.name);
 }
 
+/* Returns the path of an unnamed volume that has files, but does not count as data, or NULL. */
+static const char *uncounted_path_find(const struct store *s, const struct service *svc,
+				       unsigned *visits)
+{
+	unsigned start = *visits;
+	const struct task *t;
+	struct store_walk w;
+
+	if (!svc->facts || !svc->facts->unnamed || !service_has_replicas(&svc->spec))
+		return NULL;
+	store_walk_service_tasks(&w, s, svc->o.id);
+	while (++*visits - start < LIMIT_PROBLEM_VISITS && (t = store_walk_next(&w))) {
+		if (!task_is_live(t) || !t->status.container)
+			continue;
+		STRS_EACH (path, &t->status.container->written_volumes) {
+			bool counted = false;
+
+			SERVICE_MOUNTS_EACH (m, svc)
+				counted |= str_is_set(m->source) && mount_has_target(m, path);
+			if (!counted)
+				return path;
+		}
+	}
+	return NULL;
+}
+
+/* Reports data that belongs to no slot, because its owner would take it to be backed up. */
+static void slotless_data_check(const struct store *s, const struct service *svc, unsigned *visits,
+				const struct problem_sink *sink)
+{
+	struct problem_draft d = {.code = PROBLEM_BACKUP_MISSING, .object = &svc->o};
+	auto_free char *message = NULL;
+	const struct mount *m;
+	const char *path;
+
+	if (svc->pending_delete || strmap_get(&svc->spec.labels, STICKY_LABEL) ||
+	    label_is(&svc->spec.labels, BACKUP_LABEL, PROTECTION_OFF))
+		return;
+	if (service_is_global(&svc->spec) && (m = service_data_mount(svc))) {
+		message = xasprintf("It writes to %.200s, but global services are not backed up.",
+				    m->source);
+		d.advice =
+			"Deploy it as a replicated service. If the data needs no backup, add the "
+			"label " BACKUP_LABEL "=off.";
+	} else if ((path = uncounted_path_find(s, svc, visits))) {
+		message =
+			xasprintf("Each replica writes to an unnamed volume of its own at %.200s, "
+				  "which is neither backed up nor waited for.",
+				  path);
+		d.advice = "Set the label " STICKY_LABEL " to true if these files are data, and "
+			   "otherwise to false.";
+	} else {
+		return;
+	}
+	d.message = message;
+	problem_report(sink, &d, "%s has files without a backup", svc->spec.name);
+}
+
 void slot_problems(const struct store *s, const struct service *svc, int64_t now_ns,
 		   unsigned *visits, const struct problem_sink *sink)
 {
@@ -335,6 +394,8 @@ void slot_problems(const struct store *s, const struct service *svc, int64_t now
 	if (svc->retention_delay && svc->retention_delay->hours && store_repository(s) &&
 	    !repository_is_append_only(store_repository(s)) && service_wants_backups(svc))
 		retention_check(svc, sink);
+	if (store_repository_is_writable(s))
+		slotless_data_check(s, svc, visits, sink);
 	if (svc->sticky)
 		x.protection = service_protection(s, svc);
 	if (x.protection.backups || x.protection.standby_ns || x.protection.obstacle ||

@@ -136,6 +136,24 @@ def test_a_volume_of_another_stack_is_not_mounted(swarm):
     wait_failure(swarm, "shop_x_db", f"it exists on this node without the label {STACK}=shop;")
 
 
+def test_a_rename_is_refused_until_the_file_mounts_the_unnamed_volume(swarm, tmp_path):
+    def deploy(name, **mounts):
+        service = {"image": "site:1", "command": ["sleep", "1000000"], "stop_grace_period": "0s",
+                   "volumes": [f"{volume}:/data" for volume in mounts],
+                   "deploy": {"update_config": {"monitor": "1ms"}}}
+        (file := tmp_path / "compose.json").write_text(json.dumps({"services": {name: service}, "volumes": mounts}))
+        return shoal(swarm, "m1", "stack", "deploy", "--prune", "--resolve-image=never", "-c", file, "renamed")
+
+    assert deploy("db").returncode == 0
+    run(swarm, "renamed_db", "echo kept >/data/rows")
+    wait_for("the slot has data", lambda: swarm.get("m1", "/services/renamed_db").get("WaitsForData"))
+    refused, volume = deploy("postgres"), "renamed_db.data-3a6eb0.1"
+    assert refused.returncode and f"unnamed volume {volume}" in refused.stdout, refused.stdout
+    done = deploy("postgres", data={"external": True, "name": volume})
+    assert done.returncode == 0, done.stdout
+    assert run(swarm, "renamed_postgres", "cat /data/rows") == "kept\n"
+
+
 def test_the_volumes_of_an_expiring_stack_are_deleted_with_it(swarm):
     text = compose(on("m1"), {}, image="site:1")
     start(swarm, "preview", text)

@@ -105,7 +105,9 @@ bool problem_is_listed(const char *code, const char *text)
 		;
 	problem_scan_free(scan);
 	LIST_EACH (p, &list.problems) {
+		/* The web server's sessions cause a problem that must not stand in for another. */
 		if (found || !strstr(p->code, code) ||
+		    strstr(str_or_empty(p->message), "Each replica") ||
 		    (!strstr(p->title, text) && !strstr(str_or_empty(p->message), text)))
 			continue;
 		if (strcmp(last, p->title) != 0)

@@ -121,6 +121,74 @@ static void a_one_off_job_runs_on_the_unnamed_volumes_of_its_service(void **stat
 	}
 }
 
+static void a_recreated_service_with_unnamed_data_can_have_the_backup_label(void **state)
+{
+	struct service *s = plain("mysql", 1, NULL);
+	const struct control_request create = {.op = CONTROL_SERVICE_CREATE, .service = &s->spec};
+	auto_free char *name = unnamed_volume_name("mysql", 1, "/var/lib/mysql");
+
+	strmap_set(&s->spec.labels, BACKUP_LABEL, "@hourly");
+	assert_refused(ask(create), "once a task has written to it");
+	start_on("n2", plain("mysql", 1, NULL));
+	container_report("mysql", 1, TASK_RUNNING, WRITTEN("/var/lib/mysql"));
+	REPORT("n2", name);
+	remove_service("mysql");
+	work();
+	service_create(s);
+	time_pass(MINUTE);
+	assert_non_null(strmap_get(&data_of("mysql")->volumes, name));
+}
+
+static void label_update(const char *name, const char *key, const char *value)
+{
+	struct service *s = object_clone(&named(name)->o);
+
+	strmap_set(&s->spec.labels, key, value);
+	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_UPDATE,
+					       .id = s->o.id,
+					       .version = s->o.version.index,
+					       .service = &s->spec}),
+		  &last);
+	object_free(&s->o);
+	time_pass(MINUTE);
+}
+
+static void unnamed_volumes_of_replicas_are_reported_until_they_are_backed_up(void **state)
+{
+	repository_add(c);
+	start(plain("web", 2, NULL));
+	container_report("web", 2, TASK_RUNNING,
+			 (struct container_status){.image_volumes = PATHS("/uploads")});
+	time_pass(MINUTE);
+	assert_null(problem_message("backup-missing"));
+	container_report("web", 2, TASK_RUNNING, WRITTEN("/uploads"));
+	assert_says(problem_message("backup-missing"), "of its own at /uploads");
+	label_update("web", STICKY_LABEL, "true");
+	assert_null(problem_message("backup-missing"));
+	assert_non_null(store_slot_data(c->store, named("web")->o.id, 2)->backup->snapshot);
+}
+
+static struct service *global(const char *name, const char *source)
+{
+	struct service *s = plain(name, 1, source);
+
+	table_free(&replicated_mode_table, TAKE_PTR(s->spec.mode.replicated));
+	s->spec.mode.global = xcalloc(1, sizeof *s->spec.mode.global);
+	return s;
+}
+
+static void data_of_a_global_service_is_reported_once_there_is_a_repository(void **state)
+{
+	start(global("collector", "/var/log"));
+	start(global("minio", "objects"));
+	assert_null(problem_message("backup-missing"));
+	repository_add(c);
+	time_pass(MINUTE);
+	assert_says(problem_message("backup-missing"), "minio has files without a backup");
+	label_update("minio", BACKUP_LABEL, "off");
+	assert_null(problem_message("backup-missing"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -129,6 +197,9 @@ int main(void)
 		SWARM_TEST(a_move_takes_an_unnamed_volume_along),
 		SWARM_TEST(a_recreated_service_waits_for_an_unnamed_volume_that_stayed_behind),
 		SWARM_TEST(a_one_off_job_runs_on_the_unnamed_volumes_of_its_service),
+		SWARM_TEST(a_recreated_service_with_unnamed_data_can_have_the_backup_label),
+		SWARM_TEST(unnamed_volumes_of_replicas_are_reported_until_they_are_backed_up),
+		SWARM_TEST(data_of_a_global_service_is_reported_once_there_is_a_repository),
 	};
 
 	return RUN_TESTS(tests);

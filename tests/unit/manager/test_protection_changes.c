@@ -398,6 +398,45 @@ static void a_rename_warns_only_if_the_volume_stays_in_use_with_less(void **stat
 	assert_false(warned(LOSES));
 }
 
+/* Deploys shop_db, and records that its task has written to a VOLUME of its image. */
+static void unnamed_data_deploy(void)
+{
+	struct service *s;
+
+	member_add("db", "", ENV("1"));
+	assert_done(apply(ADMIN));
+	s = object_clone(&service_of("shop_db")->o);
+	s->facts = xcalloc(1, sizeof *s->facts);
+	s->facts->unnamed = true;
+	*LIST_ADD(&s->facts->written) =
+		(struct mount){.type = xstrdup("volume"),
+			       .source = unnamed_volume_name("shop_db", 0, "/m"),
+			       .target = xstrdup("/m")};
+	put(&service_of("shop_db")->o, &s->o);
+}
+
+static void a_rename_that_would_leave_unnamed_data_behind_is_refused(void **state)
+{
+	auto_free char *volume = unnamed_volume_name("shop_db", 1, "/m");
+
+	unnamed_data_deploy();
+	member_add("postgres", "", ENV("1"));
+	request.prune = true;
+	assert_fails(apply(ADMIN), -EINVAL, volume);
+	assert_non_null(service_of("shop_db"));
+	member_add("postgres", "", RELEASE(1));
+	request.prune = true;
+	assert_done(apply(ADMIN));
+}
+
+static void a_service_with_unnamed_data_can_be_replaced_by_an_unrelated_one(void **state)
+{
+	unnamed_data_deploy();
+	str_set(&add("cache", ENV("1"))->task.container->image, "redis");
+	request.prune = true;
+	assert_done(apply(ADMIN));
+}
+
 static void a_rename_in_two_requests_warns(void **state)
 {
 	assert_done(deploy_spec(ADMIN, spec_of("db", ALL, RELEASE(1))));
@@ -618,6 +657,8 @@ int main(void)
 		CASE(a_token_without_exec_deploys_and_keeps_the_command),
 		CASE(an_update_warns_about_each_weaker_label),
 		CASE(a_rename_warns_only_if_the_volume_stays_in_use_with_less),
+		CASE(a_rename_that_would_leave_unnamed_data_behind_is_refused),
+		CASE(a_service_with_unnamed_data_can_be_replaced_by_an_unrelated_one),
 		CASE(a_rename_in_two_requests_warns),
 		CASE(a_plan_has_the_warnings),
 		CASE(a_tokens_shorter_retention_waits_until_the_limit),
