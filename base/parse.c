@@ -49,7 +49,7 @@ static int size_unit_shift(const char *text, enum size_syntax syntax)
 	unit = *text ? strchr(units, tolower((unsigned char)*text)) : NULL;
 	if (unit)
 		text++;
-	if (unit && syntax == SIZE_DECIMAL && strcasecmp(text, "ib") == 0)
+	if (unit && syntax == SIZE_DECIMAL && tolower((unsigned char)*text) == 'i')
 		text++;
 	if (*text && strcasecmp(text, "b") != 0)
 		return -EINVAL;

@@ -195,6 +195,15 @@ static bool devices_fit(const struct task_rights *r, const struct node_descripti
 	return !task_rights_device_missing(r, d->privileged_tasks, &d->task_devices);
 }
 
+static bool volumes_fit(struct sched_volumes *v, const struct node *n)
+{
+	const char *name = v->missing(v, n);
+
+	if (name)
+		v->last_missing = name;
+	return !name;
+}
+
 static bool rule_reserves(const struct sched_rule *rule, const struct sched_node *node)
 {
 	if (!rule->bindings || !node->n)
@@ -270,6 +279,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_VERSION;
 	if (needs->userns && !node->n->description.userns)
 		return FILTER_USERNS;
+	if (needs->g->volumes && !volumes_fit(needs->g->volumes, node->n))
+		return FILTER_VOLUME;
 	if (!ports_fit(needs, node))
 		return FILTER_PORT;
 	if (needs->max_replicas && same >= needs->max_replicas)
@@ -329,6 +340,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_PLATFORM] = {"unsupported platform on ", ""},
 		[FILTER_VERSION] = {"a newer version of Shoal is needed on ", ""},
 		[FILTER_USERNS] = {"user namespaces not supported on ", ""},
+		[FILTER_VOLUME] = {" not found on ", ""},
 		[FILTER_PORT] = {"host-mode port already in use on ", ""},
 		[FILTER_AFFINITY] = {" not satisfied on ", ""},
 	};
@@ -352,6 +364,7 @@ static const char *refusal_code(const uint32_t refused[FILTER_MAX])
 		[FILTER_ENCRYPTION] = REASON_NODE_UNSUPPORTED,
 		[FILTER_TUNNELS] = REASON_NODE_UNSUPPORTED,
 		[FILTER_USERNS] = REASON_NODE_UNSUPPORTED,
+		[FILTER_VOLUME] = REASON_MOUNT,
 		[FILTER_PORT] = REASON_PORT_IN_USE,
 		[FILTER_REPLICAS] = REASON_REPLICA_LIMIT,
 		[FILTER_AFFINITY] = REASON_AFFINITY,
@@ -381,6 +394,9 @@ const char *sched_explain(const struct sched_needs *needs, const uint32_t refuse
 		(void)buf_adds(why, i ? "; " : " (");
 		if (reasons[i].filter == FILTER_AFFINITY)
 			affinity_write(needs, why);
+		if (reasons[i].filter == FILTER_VOLUME)
+			(void)buf_addf(why, "external volume %.100s",
+				       needs->g->volumes->last_missing);
 		reason_write(&reasons[i], why);
 	}
 	if (n)

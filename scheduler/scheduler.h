@@ -43,6 +43,13 @@ struct sched_rules {
 	size_t n;
 };
 
+/* A test of whether a node has the volumes that tasks must not create. */
+struct sched_volumes {
+	/* Returns the name of one that the node lacks, or NULL. */
+	const char *(*missing)(const struct sched_volumes *v, const struct node *n);
+	const char *last_missing; /* set by the scheduler, for its explanation */
+};
+
 /* Tasks that share a template and so have the same requirements. All pointers are borrowed. */
 struct sched_group {
 	const char *service;
@@ -52,6 +59,7 @@ struct sched_group {
 	uint32_t feature_level;               /* minimum feature level of a node for new tasks */
 	struct sched_rules rules;             /* needed only during a call that chooses nodes */
 	const struct quota_spec *quota;       /* likewise; NULL if its stack has none */
+	struct sched_volumes *volumes;        /* likewise; NULL if any node will do */
 	bool ignores_pause; /* a paused node qualifies too, for scheduler_place_on() */
 	/* For hold and release only: the generic resources assigned to the task, or NULL. */
 	const struct generics *given;

@@ -305,6 +305,23 @@ int volume_ensure(const struct engine *engine, const struct volume *spec, char *
 	return rc < 0 ? rc : volume_make(root, spec, err);
 }
 
+int volume_external_check(const struct engine *engine, char *name, struct err *err)
+{
+	auto_free char *root = xasprintf("%s/volumes", engine->config.data_root);
+	auto_free char *plugin = NULL;
+	int rc;
+
+	if (volume_is_local(root, name))
+		return 0;
+	rc = plugin_volume_ensure(engine->plugins, &(struct volume){.name = name}, &plugin, err);
+	if (rc < 0 || plugin)
+		return MIN_OF(rc, 0);
+	return err_set(err, -EAGAIN,
+		       "invalid mount config for type \"volume\": the external volume %.200s does "
+		       "not exist on this node; create it with `shoal volume create`",
+		       name);
+}
+
 int volume_missing_error(const char *name, struct err *err)
 {
 	return err_set(err, -EINVAL,

@@ -24,6 +24,9 @@ int volume_ensure_owned(const struct engine *engine, const struct volume *spec, 
  * the same, because something else is about to use it. It blocks.
  */
 int volume_unmark_foreign(const struct engine *engine, const struct volume *spec, struct err *err);
+/* Returns -EAGAIN, so that a task waits, if neither this host nor a plugin has the volume. It
+ * blocks. */
+int volume_external_check(const struct engine *engine, char *name, struct err *err);
 /* Returns the error of a task that must not start on a new volume in place of its slot's. */
 int volume_missing_error(const char *name, struct err *err);
 /* Emits a volume event. `more` holds attributes besides the driver, and may be NULL. */

@@ -355,7 +355,7 @@ static void volumes_drift_fill(const struct store *store, const struct stack_ver
 
 	LIST_EACH (spec, &v->content.services)
 		LIST_EACH (m, &spec->task.container->mounts)
-			if (stack_volume_mismatch(store, m) &&
+			if (stack_volume_mismatch(store, &spec->task, m) &&
 			    strset_add(&listed, m->source, strlen(m->source)))
 				*LIST_ADD(&view->drift) = (struct stack_drift){
 					.volume = xstrdup(m->source), .state = xstrdup("changed")};

@@ -15,6 +15,7 @@
 #include "cli/stack/stack.h"
 #include "model/service/volume_mark.h"
 #include "model/value/labels.h"
+#include "model/wire/plan.h"
 
 #define T struct stack_item_spec
 static const struct field stack_item_spec_fields[] = {FIELD_STR(T, 0, name, "Name", 0)};
@@ -108,14 +109,29 @@ int stack_external_check(struct cli *c, const char *name, struct err *e)
 	return rc;
 }
 
-static int network_ensure(struct cli *c, const struct network_spec *spec, struct err *e)
+/* Has the managers compare an existing network with `spec`. A daemon without plans cannot. */
+static int network_compare(struct cli *c, struct network_spec *spec, struct err *e)
+{
+	const struct plan_request request = {.networks = {.v = spec, .n = 1}};
+	auto_buf path = CALL_PATH;
+	auto_buf body = BUF_INIT(0);
+	struct err why = ERR_INIT;
+	int rc = call_body(&plan_request_table, &request, &body, e);
+
+	path_add(&path, "/plan");
+	if (rc == 0 && call_do(c, "POST", buf_text(&path), &body, &why) == -EREMOTEIO)
+		return err_set(e, -EINVAL, "%s", err_text(&why));
+	return rc;
+}
+
+static int network_ensure(struct cli *c, struct network_spec *spec, struct err *e)
 {
 	struct stack_item item = {0};
 	int rc = item_find(c, "networks", spec->name, &item, e);
 
 	table_done(&stack_item_table, &item);
 	if (rc <= 0)
-		return rc;
+		return rc < 0 ? rc : network_compare(c, spec, e);
 	(void)fprintf(c->out, "Creating network %s\n", spec->name);
 	rc = apply_create(c, "/networks/create", &network_spec_table, spec, NULL, e);
 	return rc < 0 ? err_wrap(e, "failed to create network %s", spec->name) : 0;

@@ -11,6 +11,7 @@
 #include "manager/access/policy_impl.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
+#include "model/service/tmpfs.h"
 #include "model/value/shipped.h"
 #include "model/value/volume_driver.h"
 
@@ -73,12 +74,11 @@ static int volume_check(struct policy *p, const struct mount *m)
 
 static int tmpfs_check(struct policy *p, const struct mount *m)
 {
-	static const char *const flags[] = {"exec", "noexec", NULL};
 	struct strs options = {0};
 	int rc = m->tmpfs ? mount_tmpfs_options(m->tmpfs, &options, p->e) : 0;
 
 	STRS_EACH (option, &options)
-		if (rc == 0 && !str_is_one_of(option, flags))
+		if (rc == 0 && tmpfs_option_is_privileged(option))
 			rc = policy_admin_only(p, ".TmpfsOptions.Options");
 	strs_done(&options);
 	return rc;

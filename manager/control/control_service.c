@@ -17,6 +17,7 @@
 #include "manager/control/control_ports.h"
 #include "manager/control/control_protection.h"
 #include "manager/control/control_route.h"
+#include "manager/control/control_mounts.h"
 #include "manager/control/control_spec.h"
 #include "manager/rules/commit_inputs.h"
 #include "manager/rules/plan_index.h"
@@ -61,6 +62,8 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 	control_isolation_update(c, like, &s->spec);
 	if (rc == 0)
 		rc = control_spec_admit(c, NULL, &s->spec, e);
+	if (rc == 0)
+		rc = control_mounts_check(c, like, &s->spec, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;
@@ -345,6 +348,8 @@ static int service_spec_update(struct control *c, struct service *s,
 	control_isolation_update(c, &s->spec, &spec);
 	if (rc == 0)
 		rc = control_spec_admit(c, s, &spec, e);
+	if (rc == 0)
+		rc = control_mounts_check(c, &s->spec, &spec, e);
 	if (rc == 0 && strcmp(service_mode_name(&s->spec.mode), service_mode_name(&spec.mode)) != 0)
 		rc = err_set(e, -EINVAL, "the mode of service %s cannot change from %s to %s",
 			     s->spec.name, service_mode_name(&s->spec.mode),

@@ -57,17 +57,21 @@ static void external_network_check(struct stack_change *x, const char *name)
 	stack_placeholder_stage(x, KIND_NETWORK, name);
 }
 
-/* Creates the network. One that exists is used as it is, because a network cannot be updated. */
+/*
+ * Creates the network. One that exists must have the wanted settings, because a network cannot be
+ * updated. A rollback restores the services regardless.
+ */
 static void stack_network_apply(struct stack_change *x, struct network_spec *spec)
 {
 	struct control_request part = {.op = CONTROL_NETWORK_CREATE, .network = spec};
 	const struct network *old = stack_visible(x, KIND_NETWORK, spec->name);
-	auto_free char *warning = old ? spec_diff_network_warning(spec, &old->spec) : NULL;
+	struct err e = ERR_INIT;
 
 	if (network_is_predefined(spec->name))
 		return;
-	if (warning)
-		stack_note_add(x, KIND_NETWORK, spec->name, NULL, 0, "%s", warning);
+	if (old && spec_diff_network_check(spec, &old->spec, &e) < 0)
+		stack_note_add(x, KIND_NETWORK, spec->name, NULL, x->target ? 0 : e.code, "%s",
+			       err_text(&e));
 	if (old)
 		stack_part_commit(x, KIND_NETWORK, spec->name, STACK_KEEP);
 	else if (stack_part_build(x, KIND_NETWORK, spec->name, &part, NULL))

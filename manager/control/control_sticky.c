@@ -23,7 +23,6 @@
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "model/value/relative.h"
-#include "model/value/volume_driver.h"
 #include "scheduler/scheduler.h"
 
 static const char *hostname_of(const struct node *n)
@@ -63,79 +62,12 @@ static void foreign_writer_warn(struct control *c, const struct service_spec *sp
 	}
 }
 
-/* Returns the key of a volume's declaration that `m` changes and that a copy may lack, or NULL. */
-static const char *volume_change(const struct store *s, const struct mount_volume *a,
-				 const struct mount *m)
-{
-	static const struct driver local;
-	const struct mount_volume *b = m->volume;
-	const struct driver *from = a->driver ? a->driver : &local,
-			    *to = b->driver ? b->driver : &local;
-
-	if (!volume_driver_equal(str_is_set(from->name) ? from->name : VOLUME_DRIVER_LOCAL,
-				 str_is_set(to->name) ? to->name : VOLUME_DRIVER_LOCAL))
-		return "driver";
-	if (!table_equal(&driver_table, &(struct driver){.options = from->options},
-			 &(struct driver){.options = to->options}) &&
-	    !stack_volume_matches(s, m))
-		return "driver_opts";
-	return table_equal(&mount_volume_table, &(struct mount_volume){.labels = a->labels},
-			   &(struct mount_volume){.labels = b->labels})
-		       ? NULL
-		       : "labels";
-}
-
-/* A node uses a volume that exists as it is. `old` may be NULL. */
-static void volume_settings_warn(struct control *c, const struct service *old,
-				 const struct mount *m)
-{
-	const struct node *n = stack_volume_mismatch(c->view, m);
-	const char *key = NULL;
-
-	if (n) {
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("volume %.200s exists with other driver_opts on node %s, and "
-				  "tasks use it as "
-				  "it is: give the volume another name, or remove it there",
-				  m->source,
-				  access_sees(c->token, c->view, &n->o) ? hostname_of(n) : n->o.id);
-		return;
-	}
-	if (old && m->volume && str_is_set(m->source))
-		LIST_EACH (had, &old->spec.task.container->mounts)
-			if (!key && had->volume &&
-			    strcmp(str_or_empty(had->source), m->source) == 0)
-				key = volume_change(c->view, had->volume, m);
-	if (key)
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"volume %.200s keeps its %s wherever it exists already: if `shoal volume "
-			"inspect` shows a difference there, give the volume another name",
-			m->source, key);
-}
-
-/* Stacks label the volumes that they declare, so any other named volume is external. */
-static void external_volume_warn(struct control *c, const struct service_spec *spec,
-				 const struct mount *m)
-{
-	if (strmap_get(&spec->labels, LABEL_STACK) && mount_is_local_volume(m) &&
-	    !(m->volume && (m->volume->driver || m->volume->labels.n)) &&
-	    stack_volume_is_absent(c->view, m->source))
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"no node reports the external volume %.200s, so service %s gets an empty "
-			"one: check its name, unless it was just created or belongs to a plugin",
-			m->source, spec->name);
-}
-
 void control_volume_warn(struct control *c, const struct service_spec *spec)
 {
 	const struct service *old =
 		(const struct service *)store_named(c->view, KIND_SERVICE, spec->name);
 	const struct service as = {.spec = *spec, .facts = old ? old->facts : NULL};
 
-	LIST_EACH (m, &spec->task.container->mounts) {
-		volume_settings_warn(c, old, m);
-		external_volume_warn(c, spec, m);
-	}
 	if (service_sticky_mode(&as) != STICKY_OFF && !(old && sticky_node(old->sticky, 1)))
 		foreign_writer_warn(c, spec);
 	if (service_overlap_is_unsafe(&as) &&

@@ -16,9 +16,11 @@
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_facts.h"
+#include "manager/rules/stack_state.h"
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/service/affinity.h"
+#include "model/service/mount.h"
 #include "model/value/one_off.h"
 #include "model/swarm/slot_data.h"
 
@@ -34,6 +36,7 @@ struct pending_group {
 	char *explanation; /* the explanation that the tasks before `unexplained` have, or NULL */
 	struct idset_entry *unexplained; /* NULL if all have it */
 	bool has_rules;                  /* affinity rules applied to the latest attempt */
+	bool has_external;               /* its tasks mount an external volume */
 	bool has_held; /* the latest attempt left tasks waiting for a quota or volume */
 	UT_hash_handle hh;
 };
@@ -172,6 +175,33 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 	decision_log(step, &t->o, "is assigned to node %s, for which it was created", t->node);
 }
 
+/* ---- External volumes ---- */
+
+struct external_volumes {
+	struct sched_volumes test;
+	const struct store *store;
+	const struct container_spec *container;
+};
+
+static const char *external_volume_missing(const struct sched_volumes *v, const struct node *n)
+{
+	const struct external_volumes *x = (const struct external_volumes *)v;
+
+	LIST_EACH (m, &x->container->mounts)
+		if (mount_is_external(m, &x->container->labels) &&
+		    stack_node_lacks_volume(x->store, n, m->source))
+			return m->source;
+	return NULL;
+}
+
+static bool has_external_volume(const struct container_spec *c)
+{
+	for (size_t i = 0; c && i < c->mounts.n; i++)
+		if (mount_is_external(&c->mounts.v[i], &c->labels))
+			return true;
+	return false;
+}
+
 /* ---- Groups ---- */
 
 /*
@@ -308,6 +338,8 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	auto_free const struct task **tasks = xcalloc(some, sizeof(struct task *));
 	const struct service *svc = template ? store_service(step->store, template->service) : NULL;
 	bool sticky = svc && service_is_sticky(svc);
+	struct external_volumes external = {{.missing = external_volume_missing},
+					    .store = step->store};
 	struct sched_group g;
 	size_t n = 0, uncharged = 0;
 	bool recovery = svc && recovery_may_concern(step, &template->spec);
@@ -322,6 +354,9 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 		service_affinity_rules(step->store, svc, &g.rules);
 	p->has_rules = g.rules.n > 0;
 	p->has_held = false;
+	external.container = template->spec.container;
+	p->has_external = has_external_volume(external.container);
+	g.volumes = p->has_external ? &external.test : NULL;
 	quota_gate_select(&c->gate, step->store, svc, template);
 	IDSET_EACH (entry, &p->tasks) {
 		const struct task *t = store_task(step->store, entry->id);
@@ -433,6 +468,7 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 
 	if (!svc || !template || service_holds(svc, first->template_version) ||
 	    service_is_sticky(svc) || service_may_read_data(svc) ||
+	    has_external_volume(template->spec.container) ||
 	    recovery_may_concern(step, &template->spec))
 		return;
 	quota_gate_select(&c->gate, step->store, svc, template);
@@ -528,7 +564,7 @@ static void scheduler_quota_event(struct controller *controller, const struct st
 	container_of(controller, struct controller_scheduler, controller)->freed = true;
 }
 
-/* A sticky task may be waiting for a report. */
+/* A sticky task, or one with an external volume, may be waiting for a report. */
 static void scheduler_volumes_event(struct controller *controller, const struct store *s,
 				    const struct node_volumes *old, const struct node_volumes *cur)
 {
@@ -540,7 +576,7 @@ static void scheduler_volumes_event(struct controller *controller, const struct 
 		auto_free char *id = xstrndup(g->key, strcspn(g->key, "."));
 		const struct service *svc = store_service(s, id);
 
-		if (!svc || !svc->sticky)
+		if (!svc || (!svc->sticky && !g->has_external))
 			continue;
 		str_set(&g->explanation, NULL);
 		(void)idset_add(&c->fresh, g->key);

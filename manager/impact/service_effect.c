@@ -95,6 +95,7 @@ static const char *placement_cure(const char *reason)
 		{REASON_AFFINITY,
 		 "Add a node with `shoal node add`, or change the labels " AFFINITY_WITH_LABEL
 		 " and " AFFINITY_AVOID_LABEL},
+		{REASON_MOUNT, "Create the external volume on another node"},
 		{REASON_NETWORK,
 		 "Use a network with a larger --subnet; a lost task keeps its address for a day"},
 		{REASON_QUOTA, "Raise the stack's quota with `shoal quota set`"},

@@ -36,11 +36,8 @@ static int network_request(struct plan *p, const struct network_spec *spec, stru
 	struct network_spec copy = *spec; /* shallow copy */
 	struct control_request r = {.op = CONTROL_NETWORK_CREATE, .network = &copy};
 	const struct network *old = (const struct network *)plan_named(p, KIND_NETWORK, spec->name);
-	char *warning = old ? spec_diff_network_warning(spec, &old->spec) : NULL;
 
-	if (warning)
-		*LIST_ADD(&p->warnings) = warning;
-	return old ? 0 : plan_request(p, &r, e);
+	return old ? spec_diff_network_check(spec, &old->spec, e) : plan_request(p, &r, e);
 }
 
 /* Creates a missing secret or config with dummy data, which no agent will see. */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "model/service/mount.h"
 #include "model/service/task_features.h"
+#include "model/service/tmpfs.h"
 #include "model/value/backup_labels.h"
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
@@ -57,6 +58,8 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 	feature_use_add(u, option, FEATURE_TASK_OPTIONS, option);
 	feature_use_add(u, option && mounts_have_shipped(&spec->task), FEATURE_SHIPPED_FILES,
 			"a mount of shipped files");
+	feature_use_add(u, mounts_have_tmpfs_options(&spec->task), FEATURE_DATA_DEFAULTS,
+			"a tmpfs option other than size, mode and exec");
 	feature_use_add(u, true, level,
 			level == FEATURE_TASK_OPTIONS ? "{{if}} in a template"
 						      : "this form of template");

@@ -11,11 +11,13 @@
 #include "base/frame.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_sticky.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/volume_driver.h"
+#include "scheduler/scheduler.h"
 
 static const enum object_kind member_kinds[] = {KIND_SERVICE, KIND_NETWORK, KIND_SECRET,
 						KIND_CONFIG};
@@ -248,7 +250,8 @@ static char *mount_options_entry(const struct mount *m)
 	return TAKE_PTR(entry);
 }
 
-const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m)
+const struct node *stack_volume_mismatch(const struct store *s, const struct task_spec *task,
+					 const struct mount *m)
 {
 	auto_free char *entry = mount_options_entry(m);
 	const struct object *report;
@@ -258,7 +261,8 @@ const struct node *stack_volume_mismatch(const struct store *s, const struct mou
 		const struct bytes *has = node_volumes_reported(s, report->id);
 
 		if (has && digest_has(has, m->source) && !digest_has(has, entry) &&
-		    digest_has(has, VOLUME_OPTIONS_REPORTED))
+		    digest_has(has, VOLUME_OPTIONS_REPORTED) &&
+		    scheduler_allows(task, store_node(s, report->id)))
 			return store_node(s, report->id);
 	}
 	return NULL;
@@ -287,6 +291,23 @@ bool stack_volume_matches(const struct store *s, const struct mount *m)
 	int n = entry ? entry_count(s, entry) : 0;
 
 	return n > 0 && n == entry_count(s, m->source);
+}
+
+/* Nodes do not report the volumes of plugins, so a node with a plugin may have any volume. */
+static bool node_has_volume_plugin(const struct node *n)
+{
+	LIST_EACH (plugin, &n->description.engine.plugins)
+		if (str_same(plugin->type, "Volume") && volume_driver_is_plugin(plugin->name))
+			return true;
+	return false;
+}
+
+bool stack_node_lacks_volume(const struct store *s, const struct node *n, const char *name)
+{
+	const struct bytes *has = node_volumes_reported(s, n->o.id);
+
+	return has && sticky_volume_is_reported(name) && !digest_has(has, name) &&
+	       !node_has_volume_plugin(n);
 }
 
 bool stack_volume_is_absent(const struct store *s, const char *name)

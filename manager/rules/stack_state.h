@@ -60,11 +60,15 @@ void stack_service_declared(const struct store *s, const struct service *service
 			    struct service_spec *ret);
 
 /*
- * Returns a node that has the mount's volume with other driver options than the mount gives, or
- * NULL. Nodes report neither the volumes of plugins nor labels, and templates are not expanded.
+ * Returns a node that may run the task and has the mount's volume with other driver options than
+ * the mount gives, or NULL. Nodes report neither the volumes of plugins nor labels, and templates
+ * are not expanded.
  */
-const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m);
+const struct node *stack_volume_mismatch(const struct store *s, const struct task_spec *task,
+					 const struct mount *m);
 /* Returns whether the mount's volume exists, and all copies are known to have its options. */
 bool stack_volume_matches(const struct store *s, const struct mount *m);
 /* Returns whether every node has reported that it has no local volume of this name. */
 bool stack_volume_is_absent(const struct store *s, const char *name);
+/* Returns whether the node is known to have no volume of this name, not even through a plugin. */
+bool stack_node_lacks_volume(const struct store *s, const struct node *n, const char *name);

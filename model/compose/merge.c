@@ -8,6 +8,25 @@
 #include "base/limits/compose.h"
 #include "base/mem.h"
 
+/* Like compose_put(), but the values of a repeated key become a list. */
+static void pair_append(struct compose_node *map, const char *key, struct compose_node *value)
+{
+	struct compose_node *old = compose_get(map, key);
+
+	if (!old) {
+		compose_put(map, key, value);
+		return;
+	}
+	if (old->type == COMPOSE_TEXT) {
+		auto_free char *text = TAKE_PTR(old->text);
+
+		compose_add(old, compose_new_text(text, old));
+		old->v[0]->quoted = true;
+	}
+	old->type = COMPOSE_LIST;
+	compose_add(old, value);
+}
+
 /* Replaces a list of "key<sign>value" by a map. A bare key gets `otherwise`, or else null. */
 static int pairs_of(struct compose_node **at, const char *signs, const char *otherwise,
 		    struct err *e)
@@ -34,7 +53,10 @@ static int pairs_of(struct compose_node **at, const char *signs, const char *oth
 		value = sign || otherwise ? compose_new_text(sign ? sign + 1 : otherwise, item)
 					  : compose_new(COMPOSE_NULL, item);
 		value->quoted = sign != NULL;
-		compose_put(map, key, value);
+		if (strcmp(list->key, "extra_hosts") == 0) /* a host can have several addresses */
+			pair_append(map, key, value);
+		else
+			compose_put(map, key, value);
 	}
 	map->key = TAKE_PTR(list->key);
 	compose_free(list);
@@ -194,13 +216,18 @@ static bool same_entry(const char *list, const struct compose_node *a, const str
 	auto_free char *x = merge_identity(list, a);
 	auto_free char *y = merge_identity(list, b);
 
-	return x && y ? strcmp(x, y) == 0 : compose_equal(a, b);
+	if (!x || !y)
+		return compose_equal(a, b);
+	return (strcmp(list, "ports") == 0 ? strcasecmp : strcmp)(x, y) == 0;
 }
 
-static int merge_full(struct err *e, const struct compose_node *at)
+static int merge_full(struct err *e, const struct compose_node *at, const struct compose_node *base)
 {
-	compose_err(e, at, "the files have more than %u values, or a list has more than %u entries",
-		    LIMIT_COMPOSE_NODES, LIMIT_COMPOSE_LIST);
+	if (base->n < LIMIT_COMPOSE_LIST)
+		(void)compose_budget_err(e, at);
+	else
+		(void)compose_err(e, at, "a list or map has more than %u entries after merging",
+				  LIMIT_COMPOSE_LIST);
 	return -E2BIG;
 }
 
@@ -212,7 +239,7 @@ static int list_merge(struct compose_node *base, const struct compose_node *over
 		size_t at = 0;
 
 		if (!copy)
-			return merge_full(e, over);
+			return merge_full(e, over, base);
 		while (at < base->n && !same_entry(base->key, base->v[at], copy))
 			at++;
 		if (at < base->n) {
@@ -222,7 +249,7 @@ static int list_merge(struct compose_node *base, const struct compose_node *over
 			compose_add(base, copy);
 		} else {
 			compose_free(copy);
-			return merge_full(e, over);
+			return merge_full(e, over, base);
 		}
 	}
 	return 0;
@@ -266,7 +293,7 @@ static int child_merge(struct compose_node *base, const struct compose_node *ove
 	}
 	copy = base->n < LIMIT_COMPOSE_LIST || below ? compose_copy(over, budget) : NULL;
 	if (!copy)
-		return merge_full(e, over);
+		return merge_full(e, over, base);
 	copy->tag = COMPOSE_MERGE;
 	if (strcmp(over->key, "services") == 0)
 		resets_remove(copy);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/compose.h"
 #include "base/mem.h"
 #include "base/table/table.h"
 
@@ -53,13 +54,31 @@ void compose_add(struct compose_node *list, struct compose_node *child)
 	*LIST_ADD(list) = child;
 }
 
+bool compose_charge(size_t *budget, size_t values, size_t bytes)
+{
+	const size_t cost = values + bytes / LIMIT_COMPOSE_VALUE_BYTES;
+	const bool fits = cost <= *budget;
+
+	*budget = fits ? *budget - cost : 0;
+	return fits;
+}
+
+int compose_budget_err(struct err *e, const struct compose_node *at)
+{
+	return compose_err(e, at,
+			   "the files have more than %u values after expanding aliases, extends, "
+			   "include and variables, where each %u bytes of text count as one more "
+			   "value; repeat less, or split the stack",
+			   LIMIT_COMPOSE_NODES, LIMIT_COMPOSE_VALUE_BYTES);
+}
+
 struct compose_node *compose_copy(const struct compose_node *n, size_t *budget)
 {
 	struct compose_node *copy;
 
-	if (*budget == 0)
+	if (!compose_charge(budget, 1,
+			    strlen(str_or_empty(n->key)) + strlen(str_or_empty(n->text))))
 		return NULL;
-	--*budget;
 	copy = compose_new(n->type, n);
 	copy->tag = n->tag;
 	copy->quoted = n->quoted;

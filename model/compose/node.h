@@ -2,7 +2,7 @@
  * The syntax tree of a Compose document.
  *
  * Each node records its source position. YAML aliases are expanded to copies, so a tree can be
- * merged and pruned freely; a node budget limits the expansion. This file knows no Compose keys.
+ * merged and pruned freely; a budget limits the expansion. This file knows no Compose keys.
  */
 #pragma once
 
@@ -40,6 +40,13 @@ struct compose_node *compose_new_text(const char *text, const struct compose_nod
 void compose_free(struct compose_node *n);
 void compose_free_at(struct compose_node **n);
 #define auto_node CLEANUP(compose_free_at) struct compose_node
+/*
+ * Deducts `values`, and one more for each LIMIT_COMPOSE_VALUE_BYTES of `bytes`, from `*budget`.
+ * Returns false, and empties the budget, if it is too small.
+ */
+bool compose_charge(size_t *budget, size_t values, size_t bytes);
+/* Sets the error of an exhausted budget. Returns -EINVAL. */
+int compose_budget_err(struct err *e, const struct compose_node *at);
 /* Returns a deep copy, deducting its nodes from `*budget`, or NULL if the budget runs out. */
 struct compose_node *compose_copy(const struct compose_node *n, size_t *budget);
 

@@ -51,6 +51,18 @@ void compose_warn(struct compose_project *p, const struct compose_node *at, cons
 	va_end(args);
 }
 
+bool compose_text_charge(struct compose_project *p, const struct compose_node *at, size_t bytes)
+{
+	struct err e = ERR_INIT;
+
+	if (!p->exhausted && !compose_charge(&p->budget, 0, bytes)) {
+		(void)compose_budget_err(&e, at);
+		compose_problem(p, NULL, "%s", err_text(&e));
+		p->exhausted = true;
+	}
+	return !p->exhausted;
+}
+
 /* Paths */
 
 /* Joins `dir` and `text`, and resolves "." and "..". A relative result may start with "..". */
@@ -192,6 +204,10 @@ static void text_expand(struct compose_project *p, struct compose_node *n, enum 
 		n->broken = true;
 		return;
 	}
+	if (!compose_text_charge(p, n, b.len)) {
+		n->broken = true;
+		return;
+	}
 	str_set(&n->text, buf_text(&b));
 	STRS_EACH (name, &unset) {
 		if (p->in->checkout)
@@ -211,7 +227,7 @@ static bool key_is(const struct compose_node *n, const char *key)
 static void texts_expand(struct compose_project *p, struct compose_node *n, enum compose_use use,
 			 size_t depth)
 {
-	if (n->type == COMPOSE_TEXT && strchr(n->text, '$'))
+	if (n->type == COMPOSE_TEXT && strchr(n->text, '$') && !p->exhausted)
 		text_expand(p, n, use);
 	if (n->type == COMPOSE_TEXT && (*n->text == '~' || strstr(n->text, "~/")))
 		(void)compose_variable(p, n, "HOME", COMPOSE_USE_SPEC);
@@ -406,7 +422,7 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 	if (!name || name->type != COMPOSE_TEXT || (file && file->type != COMPOSE_TEXT))
 		return compose_err(
 			e, ext, "extends must be a service name, or a map with service and file");
-	compose_keys_warn(p, ext, "service file", COMPOSE_UNKNOWN);
+	compose_keys_check(p, ext, "service file");
 	*ret_file = f;
 	if (file) {
 		auto_free char *path = compose_path(p, file, file->text);
@@ -452,8 +468,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 		return rc;
 	base = compose_copy(found, &p->budget);
 	if (!base)
-		return compose_err(e, ext, "the files have more than %u values",
-				   LIMIT_COMPOSE_NODES);
+		return compose_budget_err(e, ext);
 	compose_remove(service, "extends");
 	rc = compose_merge(base, service, &p->budget, e);
 	if (rc == 0) { /* swap the children, so that the service node stays in the tree */
@@ -614,6 +629,8 @@ static int includes_load(struct compose_project *p, struct compose_file *f, size
 static int files_merge(struct compose_project *p, const struct file_group *g,
 		       struct compose_node *root, struct err *e)
 {
+	size_t once =
+		SIZE_MAX; /* the project's own files are copied only once, so they count once */
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < g->paths->n; i++) {
@@ -625,7 +642,7 @@ static int files_merge(struct compose_project *p, const struct file_group *g,
 		if (rc == 0)
 			rc = project_file_extend(p, f, e);
 		if (rc == 0)
-			rc = compose_merge(root, f->root, &p->budget, e);
+			rc = compose_merge(root, f->root, g->depth ? &p->budget : &once, e);
 	}
 	return rc;
 }

@@ -89,6 +89,7 @@ struct compose_project {
 	size_t n_files;
 	size_t n_read; /* files read so far, up to LIMIT_COMPOSE_FILES */
 	size_t budget;
+	bool exhausted;                              /* compose_text_charge() has failed */
 	MAP_OF(struct compose_used_file) used_files; /* by compose_file_key() */
 	MAP_OF(unsigned) used_variables;
 	struct strmap shipped; /* the digests by compose_file_key() */
@@ -110,6 +111,11 @@ const char *compose_variable(struct compose_project *p, const struct compose_nod
 int compose_env_file_read(struct compose_project *p, const struct compose_node *at,
 			  const char *path, char *text, const struct strmap *vars,
 			  struct strmap *ret, struct err *e);
+/*
+ * Counts text that a variable or a file adds to the stack towards LIMIT_COMPOSE_NODES. Returns
+ * false once the limit is exceeded, which it records as a problem.
+ */
+bool compose_text_charge(struct compose_project *p, const struct compose_node *at, size_t bytes);
 /* Returns the variables that apply in the file of `at`. */
 const struct strmap *compose_vars(const struct compose_project *p, const struct compose_node *at);
 /* Resolves `text` to a path, relative to the file of `at`. The caller frees it. */

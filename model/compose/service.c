@@ -8,6 +8,7 @@
 
 #include "base/limits/compose.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/text/encoding.h"
 #include "model/compose/interpolate.h"
 #include "model/compose/stack_impl.h"
@@ -29,8 +30,48 @@ static STACK_KEY(key_known)
 	}
 CONTAINER_KEY(key_image, compose_text, image)
 CONTAINER_KEY(key_stdin, compose_bool, open_stdin)
-CONTAINER_KEY(key_entrypoint, compose_words, command)
 CONTAINER_KEY(key_command, compose_words, args)
+
+/* An empty entrypoint removes the image's. The API expresses that as one empty word. */
+static STACK_KEY(key_entrypoint)
+{
+	const struct compose_node *command = compose_get(MAKER(data)->node, "command");
+	struct strs *words = &MAKER(data)->c->command;
+
+	compose_words(p, n, words);
+	if (words->n || n->type == COMPOSE_NULL)
+		return;
+	strs_add(words, "");
+	if (!command || (!command->n && !str_is_set(command->text)))
+		compose_problem(p, n,
+				"an empty entrypoint is not supported without a command: add the "
+				"command to run");
+}
+
+/*
+ * Each deployment resolves the image's tag again, and nodes pull the result if they lack it. That
+ * satisfies the policies that permit pulling.
+ */
+static STACK_KEY(key_pull_policy)
+{
+	static const char *const pulling[] = {"",        "always", "missing", "if_not_present",
+					      "refresh", "daily",  "weekly",  NULL};
+	auto_free char *policy = NULL;
+
+	compose_text(p, n, &policy);
+	if (!policy || str_is_one_of(policy, pulling) || str_has_prefix(policy, "every_"))
+		return;
+	if (strcmp(policy, "never") != 0 && strcmp(policy, "build") != 0)
+		compose_problem(p, n, "pull_policy is not supported with \"%.60s\": use always",
+				policy);
+	else if (!compose_get(MAKER(data)->node, "build") ||
+		 p->in->builds == COMPOSE_BUILDS_IGNORED)
+		compose_problem(p, n,
+				"pull_policy: %s is not supported unless the deployment builds the "
+				"image, because nodes pull one that they lack: use --build, or "
+				"remove the key",
+				policy);
+}
 
 /* Reads a setting from the table that is shared with the flags of `service create`. */
 static STACK_KEY(key_setting)
@@ -99,7 +140,7 @@ void stack_ulimit_read(struct compose_project *p, const struct compose_node *n, 
 {
 	bool map = n->type == COMPOSE_MAP;
 
-	compose_keys_warn(p, n, "soft hard", COMPOSE_UNKNOWN);
+	compose_keys_check(p, n, "soft hard");
 	ret->name = xstrdup(n->key);
 	compose_number(p, map ? compose_get(n, "soft") : n, -1, INT64_MAX, &ret->soft);
 	compose_number(p, map ? compose_get(n, "hard") : n, -1, INT64_MAX, &ret->hard);
@@ -182,8 +223,8 @@ void stack_pairs_file_read(struct compose_project *p, const struct compose_node 
 	compose_text(p, compose_get(n, "format"), &format);
 	raw = strcmp(str_or_empty(format), "raw") == 0;
 	if (!raw && str_is_set(format))
-		compose_warn(p, n, "format is ignored: only raw is supported");
-	compose_keys_warn(p, n, "path required format", COMPOSE_UNKNOWN);
+		compose_problem(p, n, "format is not supported with \"%.60s\": use raw", format);
+	compose_keys_check(p, n, "path required format");
 	if (!name)
 		return;
 	path = compose_path(p, at, name);
@@ -222,6 +263,8 @@ static STACK_KEY(key_env_file)
 	for (size_t i = 0; i < n->n; i++)
 		stack_pairs_file_read(p, n->v[i], n->key, &files);
 	LIST_EACH (v, &files) {
+		if (!compose_text_charge(p, n, strlen(v->key) + strlen(v->value)))
+			break;
 		given_variable_warn(p, n, data, v->key, v->value);
 		if (!strmap_get(&MAKER(data)->environment, v->key) &&
 		    !strs_has(&MAKER(data)->without, v->key))
@@ -250,6 +293,8 @@ static STACK_KEY(key_environment)
 		auto_free char *text = NULL;
 
 		compose_text(p, n->v[i], &text);
+		if (own && !compose_text_charge(p, n->v[i], strlen(own)))
+			return;
 		if (text || own) {
 			strmap_set(&m->environment, n->v[i]->key, text ? text : own);
 		} else {
@@ -272,10 +317,6 @@ static STACK_KEY(key_environment)
 #define NO_BUT(key, usual, reason)                               \
 	{                                                        \
 		.name = (key), .why = (reason), .plain = (usual) \
-	}
-#define SKIP(key, reason)                                        \
-	{                                                        \
-		.name = (key), .why = (reason), .harmless = true \
 	}
 #define HOST_OWN "tasks are isolated from each other and can run on any node"
 
@@ -328,17 +369,22 @@ static const struct compose_key service_keys[] = {
 	{.name = "scale", .fn = key_known},
 	{.name = "security_opt", .fn = key_known},
 	{.name = "shm_size", .fn = key_known},
-	SKIP("container_name", "tasks are named after their service"),
-	SKIP("expose", "services on the same network can already reach all of each other's ports"),
-	SKIP("pull_policy", "nodes pull images that they do not have"),
-	SKIP("pull_refresh_after", "nodes pull images that they do not have"),
-	SKIP("develop", "it only applies to local development"),
-	SKIP("attach", "it only applies to terminal output"),
+	/* read by stack_service_names() */
+	{.name = "container_name", .fn = key_known},
+	{.name = "external_links", .fn = key_known},
+	{.name = "links", .fn = key_known},
+	{.name = "pull_policy", .fn = key_pull_policy},
+	{.name = "pull_refresh_after", .fn = key_known},
+	/* Services on a network reach all of each other's ports. */
+	{.name = "expose", .fn = key_known},
+	/* These concern only the commands `watch` and `up` of Compose. */
+	{.name = "attach", .fn = key_known},
+	{.name = "develop", .fn = key_known},
 	NO("annotations", "services have no annotations"),
 	NO("blkio_config", "services do not have this limit"),
 	NO_BUT("cgroup", "private", HOST_OWN),
-	SKIP("cgroupns_mode", HOST_OWN),
-	SKIP("cgroup_parent", HOST_OWN),
+	NO_BUT("cgroupns_mode", "private", HOST_OWN),
+	NO("cgroup_parent", "the node chooses the cgroup of a task"),
 	NO_BUT("cpu_count", "0", "use cpus"),
 	NO_BUT("cpu_percent", "0", "use cpus"),
 	NO_BUT("cpu_rt_period", "0", "services do not have this limit"),
@@ -347,12 +393,10 @@ static const struct compose_key service_keys[] = {
 	NO("cpuset", "services do not have this limit"),
 	NO("credential_spec", "it is for Windows only"),
 	NO("device_cgroup_rules", "tasks cannot be given devices this way"),
-	SKIP("domainname", "include the domain in hostname instead"),
-	SKIP("external_links", HOST_OWN),
+	NO("domainname", "include the domain in hostname instead"),
 	NO("gpus", "tasks cannot be given devices this way"),
 	NO_BUT("ipc", "private shareable", HOST_OWN),
-	SKIP("links", "services find each other by name on their networks"),
-	SKIP("mac_address", HOST_OWN),
+	NO("mac_address", "addresses are assigned to each task automatically"),
 	NO("models", "a swarm cannot run AI models"),
 	NO("oom_kill_disable", "services do not have this limit"),
 	NO("pid", HOST_OWN),
@@ -374,9 +418,6 @@ static void restart_fill(struct compose_project *p, struct service_maker *m)
 	const char *text = m->restart;
 	char *end;
 
-	if (text && *r)
-		compose_warn(p, m->restart_at,
-			     "restart is ignored: deploy.restart_policy takes precedence");
 	if (!text || *r)
 		return;
 	*r = xcalloc(1, sizeof **r);
@@ -458,6 +499,7 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	spec->name = xasprintf("%s_%s", s->name, n->key);
 	compose_keys(p, n, service_keys, ARRAY_LEN(service_keys), &m);
 	stack_service_networks(p, compose_get(n, "networks"), &m);
+	stack_service_names(p, &m);
 	stack_service_caps(p, &m);
 	stack_service_build(p, &m);
 	stack_service_platform(p, &m);
@@ -497,4 +539,5 @@ void stack_services(struct compose_project *p, struct stack *s)
 	}
 	for (size_t i = 0; i < all->n; i++)
 		service_make(p, s, all->v[i]);
+	stack_links_apply(p, s);
 }

@@ -259,9 +259,9 @@ static void section_read(struct compose_project *p, const struct compose_node *n
 	}
 }
 
-/* Warns if an earlier service builds the image of `b` from a section other than `n`. */
-static void image_conflict_warn(struct compose_project *p, const struct stack *s,
-				const struct compose_node *n, const struct stack_build *b)
+/* Records a problem if an earlier service builds the image of `b` from a section other than `n`. */
+static void image_conflict_check(struct compose_project *p, const struct stack *s,
+				 const struct compose_node *n, const struct stack_build *b)
 {
 	const struct stack_build *first = s->builds.v;
 	const struct compose_node *service;
@@ -270,10 +270,11 @@ static void image_conflict_warn(struct compose_project *p, const struct stack *s
 		first++;
 	service = compose_get(compose_get(p->root, "services"), first->service);
 	if (first != b && !compose_equal(n, compose_get(service, "build")))
-		compose_warn(p, n,
-			     "the services %s and %s build the image %s differently, and both will "
-			     "run whichever is finished last; give each its own image name",
-			     first->service, b->service, b->tags.v[0]);
+		compose_problem(
+			p, n,
+			"the services %s and %s build the image %s differently, and both would "
+			"run whichever is finished last; give each its own image name",
+			first->service, b->service, b->tags.v[0]);
 }
 
 /* Returns true if the command builds the service, or if it can be deployed only by building it. */
@@ -310,7 +311,7 @@ void stack_service_build(struct compose_project *p, struct service_maker *m)
 	if (p->in->builds != COMPOSE_BUILDS_READ)
 		return;
 	section_read(p, n, b);
-	image_conflict_warn(p, m->stack, n, b);
+	image_conflict_check(p, m->stack, n, b);
 }
 
 static bool lists_secret(const struct compose_node *owner, const char *key)

@@ -126,8 +126,8 @@ static STACK_KEY(resource_generic)
 		struct generic_discrete *d;
 		int64_t value = 0;
 
-		compose_keys_warn(p, n->v[i], "discrete_resource_spec", COMPOSE_UNKNOWN);
-		compose_keys_warn(p, item, "kind value", COMPOSE_UNKNOWN);
+		compose_keys_check(p, n->v[i], "discrete_resource_spec");
+		compose_keys_check(p, item, "kind value");
 		compose_text(p, compose_get(item, "kind"), &kind);
 		compose_number(p, compose_get(item, "value"), 1, INT64_MAX, &value);
 		if (!kind || !value) {
@@ -373,13 +373,10 @@ STACK_KEY(stack_healthcheck)
 		{.name = "retries", .fn = health_retries},
 		{.name = "disable", .fn = health_disable},
 	};
-	const struct compose_node *disable = compose_get(n, "disable");
 	struct healthcheck *h = xcalloc(1, sizeof *h);
 
 	MAKER(data)->c->healthcheck = h;
 	compose_keys(p, n, keys, ARRAY_LEN(keys), h);
 	if (h->test.n > 1 && strcmp(h->test.v[h->test.n - 1], "NONE") == 0)
 		compose_problem(p, n, "a healthcheck can have a test or disable, not both");
-	else if (disable && !compose_is_default(disable, NULL))
-		compose_keys_warn(p, n, "disable", "the healthcheck is disabled");
 }

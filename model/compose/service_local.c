@@ -9,6 +9,7 @@
 #include "base/limits/compose.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/compose/stack_impl.h"
 #include "model/host/task_rights.h"
 #include "model/service/service_security.h"
@@ -159,12 +160,9 @@ static void local_shm(struct compose_project *p, struct service_maker *m)
 	compose_bytes(p, n, &bytes);
 	if (bytes == SHM_DEFAULT)
 		return;
-	LIST_EACH (mount, &m->c->mounts)
-		if (strcmp(str_or_empty(mount->target), SERVICE_SHM_PATH) == 0) {
-			compose_warn(p, n,
-				     "shm_size is ignored: the service mounts " SERVICE_SHM_PATH);
+	LIST_EACH (mount, &m->c->mounts) /* as in Docker, a mount takes precedence */
+		if (strcmp(str_or_empty(mount->target), SERVICE_SHM_PATH) == 0)
 			return;
-		}
 	(void)service_shm_set(m->c, bytes, NULL); /* only another mount makes it fail */
 }
 
@@ -190,8 +188,6 @@ static void local_privileged(struct compose_project *p, struct service_maker *m)
 		local_label_set(p, m, n, PRIVILEGED_LABEL, "true");
 }
 
-/* As in Docker's stacks, "host" sets nothing: the label would need a grant, and replace the tasks.
- */
 static void local_userns(struct compose_project *p, struct service_maker *m)
 {
 	const struct compose_node *n = local_get(m, "userns_mode", "");
@@ -200,15 +196,12 @@ static void local_userns(struct compose_project *p, struct service_maker *m)
 	if (!n)
 		return;
 	compose_text(p, n, &mode);
-	if (mode && strcmp(mode, "auto") == 0)
+	if (str_same(mode, "auto") || str_same(mode, "host"))
 		local_label_set(p, m, n, USERNS_LABEL, mode);
-	else if (mode && strcmp(mode, "host") != 0)
-		compose_problem(p, n, "userns_mode is not supported with \"%.64s\": use auto",
+	else if (mode)
+		compose_problem(p, n,
+				"userns_mode is not supported with \"%.64s\": use auto or host",
 				mode);
-	else if (mode && !label_is(&m->spec->task.container->labels, USERNS_LABEL, mode))
-		compose_warn(p, n,
-			     "userns_mode: host is ignored; to exempt the service from a node's "
-			     "userns-remap, add " USERNS_LABEL ": host to its labels");
 }
 
 static STACK_KEY(device_part)

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/parse.h"
 #include "base/str.h"
 #include "model/compose/ship.h"
 #include "model/compose/stack_impl.h"
+#include "model/service/tmpfs.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
 
@@ -28,10 +28,13 @@ static void volume_fill(struct compose_project *p, struct service_maker *m,
 		return;
 	free(mount->source);
 	mount->source = name;
-	if (stack_is_external(p, declared))
-		return;
 	if (!mount->volume)
 		mount->volume = xcalloc(1, sizeof *mount->volume);
+	if (stack_is_external(p, declared)) { /* see mount_is_external() */
+		if (mount->volume->labels.n)
+			compose_problem(p, at, "labels cannot be used with an external volume");
+		return;
+	}
 	compose_strmap(p, compose_get(declared, "labels"), &mount->volume->labels);
 	strmap_set(&mount->volume->labels, STACK_LABEL, m->stack->name);
 	if (!compose_get(declared, "driver") && !compose_get(declared, "driver_opts"))
@@ -87,10 +90,7 @@ static void bind_resolve(struct compose_project *p, struct service_maker *m,
 	text = mount->source;
 	mount->source = compose_path(p, n, text);
 	lacks_home = *text == '~' && !strmap_get(&p->vars, "HOME");
-	if (lacks_home && *mount->source == '/')
-		compose_warn(p, n, "the variable HOME is not set, so the bind source %s means %s",
-			     text, mount->source);
-	else if (*mount->source != '/')
+	if (lacks_home || *mount->source != '/')
 		compose_problem(p, n, "cannot resolve the bind source %s: %s; use an absolute path",
 				text,
 				lacks_home ? "the variable HOME is not set"
@@ -207,10 +207,7 @@ static STACK_KEY(tmpfs_size)
 
 static STACK_KEY(tmpfs_mode)
 {
-	int64_t mode = 0;
-
-	compose_number(p, n, 0, 07777, &mode);
-	MOUNT(data)->tmpfs->mode = (uint32_t)mode;
+	compose_mode(p, n, &MOUNT(data)->tmpfs->mode);
 }
 
 static STACK_KEY(mount_tmpfs)
@@ -278,30 +275,6 @@ STACK_KEY(stack_volumes)
 	}
 }
 
-/* Applies one option of "PATH:size=64m,mode=1777". Returns false if it is not supported. */
-static bool mounts_tmpfs_option(const char *option, struct mount_tmpfs *t)
-{
-	/* These are the defaults. */
-	static const char *const usual[] = {"rw", "nosuid", "nodev", "noexec"};
-	char *end;
-
-	if (strncmp(option, "size=", 5) == 0)
-		return size_parse(option + 5, SIZE_DECIMAL, &t->size_bytes) == 0 &&
-		       t->size_bytes >= 0;
-	if (strncmp(option, "mode=", 5) == 0) {
-		t->mode = (uint32_t)strtoul(option + 5, &end, 8);
-		return option[5] && !*end && t->mode <= 07777;
-	}
-	if (strcmp(option, "exec") == 0) {
-		str_set(&t->options, "[[\"exec\"]]");
-		return true;
-	}
-	for (size_t i = 0; i < ARRAY_LEN(usual); i++)
-		if (strcmp(option, usual[i]) == 0)
-			return true;
-	return false;
-}
-
 STACK_KEY(stack_tmpfs)
 {
 	struct strs paths = {0};
@@ -309,21 +282,15 @@ STACK_KEY(stack_tmpfs)
 	compose_strs(p, n, &paths);
 	STRS_EACH (path, &paths) {
 		struct mount *mount = LIST_ADD(&MAKER(data)->c->mounts);
-		char *options = strchr(path, ':'), *save = NULL;
+		char *options = strchr(path, ':');
+		struct err e = ERR_INIT;
 
 		if (options)
 			*options++ = 0;
 		mount->type = xstrdup("tmpfs");
 		mount->target = xstrdup(path);
-		if (!options)
-			continue;
-		mount->tmpfs = xcalloc(1, sizeof *mount->tmpfs);
-		for (char *o = strtok_r(options, ",", &save); o; o = strtok_r(NULL, ",", &save))
-			if (!mounts_tmpfs_option(o, mount->tmpfs))
-				compose_problem(p, n,
-						"tmpfs: unknown option %.60s for %.60s; use size, "
-						"mode or exec",
-						o, path);
+		if (options && mount_tmpfs_parse(options, mount, &e) < 0)
+			compose_problem(p, n, "tmpfs: %.60s: %s", path, err_text(&e));
 	}
 	strs_done(&paths);
 }
@@ -455,10 +422,7 @@ static STACK_KEY(grant_text)
 
 static STACK_KEY(grant_mode)
 {
-	int64_t mode = 0;
-
-	compose_number(p, n, 0, 07777, &mode);
-	((struct grant *)data)->file.mode = (uint32_t)mode;
+	compose_mode(p, n, &((struct grant *)data)->file.mode);
 }
 
 /* Parses one entry. Returns false and records a problem if it has no source. */

@@ -121,13 +121,15 @@ static STACK_KEY(port_host_ip)
 		compose_problem(p, n, "host_ip must be an IP address, not %.60s", text);
 }
 
+/* Accepts a hint that no part of Compose or Shoal acts on. */
+static STACK_KEY(port_hint)
+{
+}
+
 static const struct compose_key port_keys[] = {
-	{.name = "target", .fn = port_number},
-	{.name = "published", .fn = port_number},
-	{.name = "protocol", .fn = port_protocol},
-	{.name = "mode", .fn = port_mode},
-	{.name = "name", .fn = port_name},
-	{.name = "app_protocol", .why = "it has no effect", .harmless = true},
+	{.name = "target", .fn = port_number},     {.name = "published", .fn = port_number},
+	{.name = "protocol", .fn = port_protocol}, {.name = "mode", .fn = port_mode},
+	{.name = "name", .fn = port_name},         {.name = "app_protocol", .fn = port_hint},
 	{.name = "host_ip", .fn = port_host_ip},
 };
 
@@ -255,21 +257,26 @@ static bool is_on_host_network(const struct service_maker *m)
 	return mode && mode->type == COMPOSE_TEXT && strcmp(mode->text, "host") == 0;
 }
 
+/* On the host's network, each port is open on all of the node's addresses, under its own number. */
+static void host_network_port_check(struct compose_project *p, const struct compose_node *n,
+				    const struct port_item *item)
+{
+	if (item->ip.family || (item->port.published && item->port.published != item->port.target))
+		compose_problem(p, n,
+				"with network_mode: host, an entry of ports is not supported if it "
+				"has an address or changes the number; remove ports or "
+				"network_mode");
+}
+
 STACK_KEY(stack_ports)
 {
 	struct service_maker *m = data;
 	struct endpoint_spec *endpoint = m->spec->endpoint;
+	const bool on_host = is_on_host_network(m);
 	struct port_items all = {0};
 
 	if (n->type != COMPOSE_LIST) {
 		compose_problem(p, n, "ports must be a list");
-		return;
-	}
-	/* Docker discards them too. */
-	if (n->n && is_on_host_network(m)) {
-		compose_warn(p, n,
-			     "ports is ignored: with network_mode: host, each port at which a task "
-			     "listens is open on its node, under the same number");
 		return;
 	}
 	for (size_t i = 0; i < n->n; i++) {
@@ -279,7 +286,9 @@ STACK_KEY(stack_ports)
 			short_read(p, n->v[i], item);
 		else
 			long_read(p, n->v[i], item);
-		if (item_repeats(&all, item))
+		if (on_host)
+			host_network_port_check(p, n->v[i], item);
+		if (on_host || item_repeats(&all, item))
 			continue;
 		if (endpoint->ports.n + item->more >= LIMIT_SERVICE_PORTS) {
 			compose_problem(p, n->v[i],
@@ -292,7 +301,8 @@ STACK_KEY(stack_ports)
 		if (item->wildcard)
 			opened_add(m, item);
 	}
-	label_fill(p, n, &all, m);
+	if (!on_host)
+		label_fill(p, n, &all, m);
 	LIST_EACH (item, &all)
 		table_done(&port_config_table, &item->port);
 	free(all.v);

@@ -9,16 +9,17 @@
 #include "base/limits/compose.h"
 #include "base/limits/ids.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/compose/stack_impl.h"
 #include "model/value/labels.h"
 
-/* Returns true if docker would accept the stack name. */
+/* Returns true if the name can begin the name of a service. */
 static bool stack_name_valid(const char *name)
 {
 	if (!isalnum((unsigned char)*name))
 		return false;
 	for (const char *c = name; *c; c++)
-		if (!isalnum((unsigned char)*c) && *c != '_' && *c != '-' && *c != '.')
+		if (!isalnum((unsigned char)*c) && *c != '_' && *c != '-')
 			return false;
 	return strlen(name) <= NAME_MAX_LEN;
 }
@@ -65,11 +66,26 @@ char *stack_name_of(struct compose_project *p, const struct stack *s, const char
 	return name;
 }
 
-/* Warns about the settings of an external object, which the stack neither creates nor changes. */
-static void external_keys_warn(struct compose_project *p, const struct compose_node *declared)
+/*
+ * Refuses the settings of an external object, which the stack neither creates nor changes. Files
+ * often repeat that a network is an attachable overlay, which does not affect their services.
+ */
+static void external_keys_check(struct compose_project *p, const struct compose_node *declared)
 {
-	compose_keys_warn(p, declared, "name external", "the object is external");
-	compose_keys_warn(p, compose_get(declared, "external"), "name", COMPOSE_UNKNOWN);
+	static const char *const naming[] = {"name", "external", "attachable", NULL};
+
+	for (size_t i = 0; i < declared->n; i++) {
+		const struct compose_node *n = declared->v[i];
+
+		if (!str_has_prefix(n->key, "x-") && !str_is_one_of(n->key, naming) &&
+		    !compose_is_default(n, strcmp(n->key, "driver") == 0 ? "overlay local" : NULL))
+			compose_problem(
+				p, n,
+				"%.60s cannot be used with external, because the stack does "
+				"not create or change %.60s; remove one of the two keys",
+				n->key, declared->key);
+	}
+	compose_keys_check(p, compose_get(declared, "external"), "name");
 }
 
 /* Accepts a key that is read elsewhere. */
@@ -211,7 +227,7 @@ static void network_make(struct compose_project *p, struct stack *s, const char 
 
 	compose_keys(p, n, network_keys, ARRAY_LEN(network_keys), &spec);
 	if (stack_is_external(p, n)) {
-		external_keys_warn(p, n);
+		external_keys_check(p, n);
 		strs_add(&s->external_networks, spec.name);
 		table_done(&network_spec_table, &spec);
 		return;
@@ -276,7 +292,7 @@ static void stack_volumes_check(struct compose_project *p, struct stack *s)
 	for (size_t i = 0; all && all->type == COMPOSE_MAP && i < all->n; i++) {
 		compose_keys(p, all->v[i], volume_keys, ARRAY_LEN(volume_keys), s);
 		if (stack_is_external(p, all->v[i]))
-			external_keys_warn(p, all->v[i]);
+			external_keys_check(p, all->v[i]);
 		else if (all->v[i]->n && !stack_volume_used(p, all->v[i]->key))
 			compose_warn(p, all->v[i],
 				     "the volume %s is not created: no service uses it",
@@ -328,7 +344,8 @@ static int blob_value(struct compose_project *p, enum compose_use use, const str
 	value = strcmp(n->key, "content") == 0 ? text : compose_variable(p, n, text, use);
 	if (!value)
 		return err_set(e, -ENOENT, "the variable %s is not set", text);
-	blob_set(b, value, strlen(value));
+	if (value == text || compose_text_charge(p, n, strlen(value)))
+		blob_set(b, value, strlen(value));
 	return 0;
 }
 
@@ -403,7 +420,7 @@ static bool blob_make(struct compose_project *p, struct stack *s, const char *se
 	b->name = stack_name_of(p, s, section, n->key, n);
 	strmap_set(&b->labels, STACK_LABEL, s->name);
 	if (!own)
-		external_keys_warn(p, n);
+		external_keys_check(p, n);
 	return own;
 }
 
@@ -498,7 +515,7 @@ void stack_make(struct compose_project *p, const char *name, struct stack *ret)
 	if (!own || !stack_name_valid(own)) {
 		compose_problem(p, compose_get(p->root, "name"),
 				"\"%s\" is not a valid stack name: it must start with a letter or "
-				"digit, contain only letters, digits, '_', '-' and '.', and have "
+				"digit, contain only letters, digits, '_' and '-', and have "
 				"at most %u characters",
 				str_or_empty(own), NAME_MAX_LEN);
 		return;

@@ -61,6 +61,10 @@ void stack_pairs_file_read(struct compose_project *p, const struct compose_node 
 void stack_service_platform(struct compose_project *p, struct service_maker *m);
 /* Returns the service's `network_mode`, or NULL if it is absent or empty. */
 const struct compose_node *stack_network_mode(const struct compose_node *service);
+/* Reads container_name, links and external_links. Call it after `networks` and `deploy`. */
+void stack_service_names(struct compose_project *p, struct service_maker *m);
+/* Gives the services the aliases of the links to them. Call it before they are sorted. */
+void stack_links_apply(struct compose_project *p, struct stack *s);
 /* Reads cap_add and cap_drop. */
 void stack_service_caps(struct compose_project *p, struct service_maker *m);
 /* Checks that all dependencies can be met, and sorts the services with dependencies first. */

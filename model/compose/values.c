@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -73,22 +74,19 @@ void compose_keys(struct compose_project *p, const struct compose_node *map,
 			compose_problem(p, child, "unknown key %.60s", child->key);
 		else if (keys[at].fn)
 			keys[at].fn(p, child, data);
-		else if (compose_is_default(child, keys[at].plain))
-			continue;
-		else if (keys[at].harmless)
-			compose_warn(p, child, "%s is ignored: %s", child->key, keys[at].why);
-		else
+		else if (!compose_is_default(child, keys[at].plain))
 			compose_problem(p, child, "%s is not supported: %s", child->key,
 					keys[at].why);
 	}
 }
 
-void compose_keys_warn(struct compose_project *p, const struct compose_node *map, const char *used,
-		       const char *why)
+void compose_keys_check(struct compose_project *p, const struct compose_node *map,
+			const char *known)
 {
 	for (size_t i = 0; map && map->type == COMPOSE_MAP && i < map->n; i++)
-		if (strncmp(map->v[i]->key, "x-", 2) != 0 && !values_has_word(used, map->v[i]->key))
-			compose_warn(p, map->v[i], "%.60s is ignored: %s", map->v[i]->key, why);
+		if (strncmp(map->v[i]->key, "x-", 2) != 0 &&
+		    !values_has_word(known, map->v[i]->key))
+			compose_problem(p, map->v[i], "unknown key %.60s", map->v[i]->key);
 }
 
 void compose_text(struct compose_project *p, const struct compose_node *n, char **ret)
@@ -101,7 +99,7 @@ void compose_text(struct compose_project *p, const struct compose_node *n, char 
 
 void compose_bool(struct compose_project *p, const struct compose_node *n, bool *ret)
 {
-	static const char *const names[] = {"false", "true", "no", "yes", "off", "on"};
+	static const char *const names[] = {"false", "true", "no", "yes", "off", "on", "n", "y"};
 	const char *text = values_text_of(p, n);
 
 	if (!text)
@@ -135,6 +133,40 @@ void compose_number(struct compose_project *p, const struct compose_node *n, int
 				text, (long long)min, (long long)max);
 	else
 		*ret = v;
+}
+
+/*
+ * Returns whether the mode is of the usual kind: it has no special bits, no class has more rights
+ * than the one above it, and whoever may write has all the rights of the owner, including reading.
+ */
+static bool mode_is_usual(int64_t mode)
+{
+	const int64_t owner = mode >> 6 & 7;
+
+	for (int64_t shift = 3, above = owner; shift >= 0; shift -= 3) {
+		const int64_t rights = mode >> shift & 7;
+
+		if (rights & ~above || (rights & S_IWOTH && rights != owner))
+			return false;
+		above = rights;
+	}
+	return mode == 01777 || (mode <= 0777 && owner & S_IROTH);
+}
+
+/* JSON and `docker stack config` write modes in decimal, so 288 must remain valid for 0440. */
+void compose_mode(struct compose_project *p, const struct compose_node *n, uint32_t *ret)
+{
+	int64_t mode = -1;
+
+	compose_number(p, n, 0, 07777, &mode);
+	if (mode < 0)
+		return;
+	if (*n->text != '0' && !n->text[strspn(n->text, "01234567")] && !mode_is_usual(mode))
+		compose_problem(p, n,
+				"mode: %s is a decimal number, which gives the permissions %#o; "
+				"write 0%s, or %#o if you mean those",
+				n->text, (unsigned)mode, n->text, (unsigned)mode);
+	*ret = (uint32_t)mode;
 }
 
 void compose_real(struct compose_project *p, const struct compose_node *n, double *ret)

@@ -13,7 +13,7 @@
 typedef void (*compose_key_fn)(struct compose_project *p, const struct compose_node *n, void *data);
 /*
  * One known key of a map. It is read by `fn`. Without `fn`, the key is unsupported, which is a
- * problem, or a warning if it is `harmless`. An unsupported key is still accepted if its value
+ * problem. An unsupported key is still accepted if its value
  * changes nothing: null, false, empty or one of the words in `plain`.
  */
 struct compose_key {
@@ -21,7 +21,6 @@ struct compose_key {
 	compose_key_fn fn;
 	const char *why;   /* why the key is unsupported */
 	const char *plain; /* space-separated values that match the default; may be NULL */
-	bool harmless;
 };
 /* Returns whether the value is null, false, empty or one of the words in `plain`, which may be
  * NULL. */
@@ -29,15 +28,16 @@ bool compose_is_default(const struct compose_node *n, const char *plain);
 /* Dispatches each key of `map` through `keys`. Skips x-* keys; unknown keys are problems. */
 void compose_keys(struct compose_project *p, const struct compose_node *map,
 		  const struct compose_key *keys, size_t n, void *data);
-#define COMPOSE_UNKNOWN "the key is unknown"
-/* Warns that the keys of `map` are ignored, except for x-* and the space-separated `used`. */
-void compose_keys_warn(struct compose_project *p, const struct compose_node *map, const char *used,
-		       const char *why);
+/* Records a problem for each key of `map` other than x-* and the space-separated `known`. */
+void compose_keys_check(struct compose_project *p, const struct compose_node *map,
+			const char *known);
 
 void compose_text(struct compose_project *p, const struct compose_node *n, char **ret);
 void compose_bool(struct compose_project *p, const struct compose_node *n, bool *ret);
 void compose_number(struct compose_project *p, const struct compose_node *n, int64_t min,
 		    int64_t max, int64_t *ret);
+/* Reads the permissions of a file. It refuses a number such as 440, which lacks its leading 0. */
+void compose_mode(struct compose_project *p, const struct compose_node *n, uint32_t *ret);
 void compose_real(struct compose_project *p, const struct compose_node *n, double *ret);
 void compose_duration(struct compose_project *p, const struct compose_node *n, int64_t *ret);
 void compose_bytes(struct compose_project *p, const struct compose_node *n, int64_t *ret);

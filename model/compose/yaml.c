@@ -35,12 +35,6 @@ static struct compose_node yaml_place(const struct reader *r, const yaml_mark_t 
 		.file = r->file, .line = mark->line + 1, .column = mark->column + 1};
 }
 
-static int too_many(struct reader *r, const struct compose_node *at)
-{
-	return compose_err(r->e, at, "the files have more than %u values after expanding aliases",
-			   LIMIT_COMPOSE_NODES);
-}
-
 /* Returns true if the line is indented with a tab. libyaml's own message does not mention tabs. */
 static bool has_tab(const struct reader *r, const yaml_mark_t *mark)
 {
@@ -74,7 +68,7 @@ static int anchor_keep(struct reader *r, const yaml_char_t *name, const struct c
 		return 0;
 	copy = compose_copy(n, r->budget);
 	if (!copy)
-		return too_many(r, n);
+		return compose_budget_err(r->e, n);
 	r->anchors = xreallocarray(r->anchors, r->n_anchors + 1, sizeof *r->anchors);
 	r->anchors[r->n_anchors++] = (struct anchor){xstrdup((const char *)name), copy};
 	return 0;
@@ -87,7 +81,7 @@ static int alias_read(struct reader *r, const char *name, const struct compose_n
 		if (strcmp(r->anchors[i - 1].name, name) != 0)
 			continue;
 		*ret = compose_copy(r->anchors[i - 1].node, r->budget);
-		return *ret ? 0 : too_many(r, at);
+		return *ret ? 0 : compose_budget_err(r->e, at);
 	}
 	return compose_err(r->e, at, "the alias *%s refers to an undefined anchor", name);
 }
@@ -159,7 +153,7 @@ static int merge_one(struct reader *r, struct compose_node *map, const struct co
 			return r->e ? r->e->code : -EINVAL;
 		copy = compose_copy(from->v[i], r->budget);
 		if (!copy)
-			return too_many(r, map);
+			return compose_budget_err(r->e, map);
 		compose_add(map, copy);
 	}
 	return 0;
@@ -282,9 +276,9 @@ static int node_read(struct reader *r, const yaml_event_t *ev, size_t depth,
 				   LIMIT_COMPOSE_DEPTH);
 	if (ev->type == YAML_ALIAS_EVENT)
 		return alias_read(r, (const char *)ev->data.alias.anchor, &at, ret);
-	if (*r->budget == 0)
-		return too_many(r, &at);
-	--*r->budget;
+	if (!compose_charge(r->budget, 1,
+			    ev->type == YAML_SCALAR_EVENT ? ev->data.scalar.length : 0))
+		return compose_budget_err(r->e, &at);
 	n = compose_new(COMPOSE_NULL, &at);
 	rc = yaml_value_read(r, ev, depth, n);
 	if (rc < 0)

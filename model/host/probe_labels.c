@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/limits/probe.h"
@@ -46,6 +47,22 @@ bool probe_is_labelled(const struct strmap *labels, enum probe_purpose purpose)
 	return false;
 }
 
+/* Names the percent-encoding of the character at `p`, with all of its UTF-8 bytes. */
+static int path_character_refuse(const struct probe_target *t, const unsigned char *p,
+				 struct err *e)
+{
+	char encoded[sizeof "%F0%90%80%80"];
+	size_t n = 0;
+
+	do
+		n += (size_t)snprintf(encoded + n, sizeof encoded - n, "%%%02X", *p++);
+	while ((*p & 0xc0) == 0x80 && n + 1 < sizeof encoded);
+	return err_set(e, -EINVAL,
+		       "the path in the label %s has a character that a request cannot contain: "
+		       "write it as %s",
+		       t->label, encoded);
+}
+
 static int probe_address_parse(const char *text, struct probe_target *t, struct err *e)
 {
 	const char *path = text + strspn(text, "0123456789");
@@ -62,10 +79,7 @@ static int probe_address_parse(const char *text, struct probe_target *t, struct 
 			       t->label, LIMIT_PROBE_PATH);
 	for (const unsigned char *p = (const unsigned char *)path; *p; p++)
 		if (*p <= ' ' || *p > '~' || *p == '#')
-			return err_set(e, -EINVAL,
-				       "the path in the label %s has a character that a request "
-				       "cannot contain: write it as %%%02X",
-				       t->label, *p);
+			return path_character_refuse(t, p, e);
 	t->port = (uint16_t)port;
 	t->path = *path ? path : "/";
 	return 0;

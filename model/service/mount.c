@@ -11,6 +11,8 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/str.h"
+#include "model/service/tmpfs.h"
+#include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "model/value/shipped.h"
@@ -112,39 +114,6 @@ static int bind_check(const struct mount *m, struct err *e)
 	return 0;
 }
 
-static int option_add(const json_t *words, struct strs *ret, struct err *e)
-{
-	static const char *const flags[] = {"exec", "noexec", NULL};
-	const char *key = json_string_value(json_array_get(words, 0));
-
-	if (json_array_size(words) != 1 || !key || !str_is_one_of(key, flags))
-		return err_set(e, -EINVAL,
-			       "invalid mount config for type \"tmpfs\": invalid option: "
-			       "\"%.64s\"; use exec or noexec",
-			       str_or_empty(key));
-	strs_add(ret, key);
-	return 0;
-}
-
-int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct err *e)
-{
-	json_t *root, *words;
-	size_t i;
-	int rc = 0;
-
-	if (!str_is_set(t->options) || strcmp(t->options, "null") == 0)
-		return 0;
-	root = json_loads(t->options, 0, NULL);
-	if (!json_is_array(root))
-		rc = err_set(e, -EINVAL, "TmpfsOptions.Options must be a list of lists");
-	else
-		json_array_foreach (root, i, words)
-			if (rc == 0)
-				rc = option_add(words, ret, e);
-	json_decref(root);
-	return rc;
-}
-
 static int tmpfs_check(const struct mount *m, struct err *e)
 {
 	struct strs options = {0};
@@ -160,7 +129,7 @@ static int tmpfs_check(const struct mount *m, struct err *e)
 		return mount_invalid(m, e, "the mode may only have permission bits");
 	rc = mount_tmpfs_options(m->tmpfs, &options, e);
 	strs_done(&options);
-	return rc;
+	return rc < 0 && e ? err_wrap(e, "invalid mount config for type \"tmpfs\"") : rc;
 }
 
 static int image_mount_check(const struct mount *m, struct err *e)
@@ -234,6 +203,12 @@ bool mount_is_local_volume(const struct mount *m)
 {
 	return strcmp(str_or_empty(m->type), "volume") == 0 && str_is_set(m->source) &&
 	       volume_is_local(m->volume ? m->volume->driver : NULL);
+}
+
+bool mount_is_external(const struct mount *m, const struct strmap *labels)
+{
+	return m->volume && !m->volume->labels.n && !m->volume->driver && str_is_set(m->source) &&
+	       !strstr(m->source, "{{") && strmap_get(labels, LABEL_STACK);
 }
 
 const char *mounts_local_volume(const struct task_spec *spec)

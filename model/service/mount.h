@@ -20,14 +20,19 @@ int mount_check(const struct mount *m, struct err *e);
 bool path_escapes(const char *path);
 /* Validates the local volume driver's options type, device, o and size. Returns 0 or -EINVAL. */
 int volume_options_check(const struct strmap *options, struct err *e);
-/* Appends TmpfsOptions.Options to `ret`. Returns -EINVAL for any but exec and noexec. */
-int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct err *e);
 /*
  * Returns the name of a volume that keeps the tasks' data on their node, or NULL if there is none.
  * Network file systems and tmpfs do not count.
  */
 const char *mounts_local_volume(const struct task_spec *spec);
-/* Returns whether the mount is such a volume. */
+/*
+ * Returns whether a Compose file declares the mount's volume as external, so that no task may
+ * create it. `labels` are those of the container. Both clients send such a mount with volume
+ * options that have neither labels nor a driver. A name with a template is meant to be created for
+ * each task.
+ */
+bool mount_is_external(const struct mount *m, const struct strmap *labels);
+/* Returns whether the mount is a volume that mounts_local_volume() counts. */
 bool mount_is_local_volume(const struct mount *m);
 /*
  * Returns whether a task can store data on its node through the mount: it is writable, and a local

@@ -9,6 +9,7 @@
 #include "base/template/template.h"
 #include "model/service/mount.h"
 #include "model/service/swap.h"
+#include "model/service/tmpfs.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 
@@ -74,6 +75,8 @@ const char *task_spec_newer_option(const struct task_spec *spec)
 
 static uint32_t fields_feature_level(const struct task_spec *spec)
 {
+	if (mounts_have_tmpfs_options(spec))
+		return FEATURE_DATA_DEFAULTS;
 	if (mounts_have_shipped(spec))
 		return FEATURE_SHIPPED_FILES;
 	if (spec->isolated && !spec->was_bridged && !spec->networks.n)

@@ -343,7 +343,7 @@ const char *port_protocol_name(enum port_protocol p)
 int port_protocol_parse(const char *text, enum port_protocol *ret)
 {
 	for (size_t i = 0; i < ARRAY_LEN(protocol_names); i++)
-		if (strcmp(protocol_names[i], text) == 0) {
+		if (strcasecmp(protocol_names[i], text) == 0) {
 			*ret = (enum port_protocol)i;
 			return 0;
 		}

@@ -8,6 +8,7 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 
@@ -132,8 +133,15 @@ void spec_diff_networks(const struct network_spec *from, const struct network_sp
 	diff_compare(diff_network_fields(from), diff_network_fields(to), ret);
 }
 
-char *spec_diff_network_warning(const struct network_spec *wanted,
-				const struct network_spec *existing)
+static bool network_change_matters(const struct network_spec *wanted, const struct plan_change *c)
+{
+	if (str_has_prefix(c->field, "Labels."))
+		return c->from != NULL;
+	return wanted->ipam.config.n || !str_has_prefix(c->field, "IPAM.Config");
+}
+
+int spec_diff_network_check(const struct network_spec *wanted, const struct network_spec *existing,
+			    struct err *e)
 {
 	static const char *const keys[][2] = {{"Internal", "internal"},
 					      {"Attachable", "attachable"},
@@ -151,18 +159,20 @@ char *spec_diff_network_warning(const struct network_spec *wanted,
 		bool differs = false;
 
 		LIST_EACH (c, &changes)
-			differs |= strncmp(c->field, keys[i][0], strlen(keys[i][0])) == 0;
+			differs |= str_has_prefix(c->field, keys[i][0]) &&
+				   network_change_matters(wanted, c);
 		if (differs)
 			(void)buf_addf(&names, "%s%s", names.len ? ", " : "", keys[i][1]);
 	}
 	LIST_EACH (c, &changes)
 		table_done(&plan_change_table, c);
 	free(changes.v);
-	return names.len ? xasprintf("network %s keeps its settings for %s, because an existing "
-				     "network cannot be changed: give it another name, or remove "
-				     "the stack first",
-				     existing->name, buf_text(&names))
-			 : NULL;
+	if (!names.len)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "cannot change %s of the existing network %.200s: give the network another "
+		       "name, or remove the stack first",
+		       buf_text(&names), existing->name);
 }
 
 void spec_diff_pins(const struct image_pins *from, const struct image_pins *to,

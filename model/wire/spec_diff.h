@@ -15,11 +15,11 @@ void spec_diff(const struct service_spec *from, const struct service_spec *to,
 void spec_diff_networks(const struct network_spec *from, const struct network_spec *to,
 			struct plan_changes *ret);
 /*
- * Returns a warning that names the Compose keys in which the existing network differs from
- * `wanted`, or NULL. The caller frees it.
+ * Returns -EINVAL, and names the Compose keys, if the existing network is not what `wanted` asks
+ * for. It may have further labels, and any subnets if `wanted` names none.
  */
-char *spec_diff_network_warning(const struct network_spec *wanted,
-				const struct network_spec *existing);
+int spec_diff_network_check(const struct network_spec *wanted, const struct network_spec *existing,
+			    struct err *e);
 /* Appends the field "ImageID" if both are pinned, and to different images. */
 void spec_diff_pins(const struct image_pins *from, const struct image_pins *to,
 		    struct plan_changes *ret);

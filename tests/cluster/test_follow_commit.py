@@ -332,19 +332,19 @@ def test_a_build_does_not_depend_on_its_tag(swarm, stack):
 
 
 def test_the_warnings_of_a_commit_are_shown_and_bounded(swarm, stack):
-    web = service(container_name="own", labels={"shoal.redy.http": "80"})
+    web = service(mem_swappiness=1, labels={"shoal.redy.http": "80"})
     shown = succeeds(stack.push({"compose.yaml": compose({"web": web})})).stderr
-    assert "container_name" in shown and "shoal.redy.http" in shown and "\ncompose.yaml:" in shown
+    assert "mem_swappiness" in shown and "shoal.redy.http" in shown and "\ncompose.yaml:" in shown
     assert succeeds(shoal(swarm, "stack", "following", stack.name)).stderr == shown
-    others = {f"s{n}": service(container_name=f"own{n}", deploy={"replicas": 0}) for n in range(40)}
+    others = {f"s{n}": service(mem_swappiness=1, deploy={"replicas": 0}) for n in range(40)}
     shown = succeeds(stack.push({"compose.yaml": compose({"web": web, **others})})).stderr
     assert "shoal.redy.http" in shown and " more; " in shown and len(shown) < LIMIT_COMMIT_WARNINGS + 100
     files = {"compose.yaml": compose({"web": service()})}
     _, pruned = succeeds(stack.push(files, "--prune")).stderr.splitlines()
     assert pruned.startswith("--prune removes") and pruned.endswith(" and others")
     assert succeeds(stack.push({**files, "README": "1"}, "--prune")).stderr == ""
-    message = stack.failure({"compose.yaml": compose({"web": {"container_name": "own"}})})
-    assert "container_name" in message.split("Warnings:")[1]
+    message = stack.failure({"compose.yaml": compose({"web": {"mem_swappiness": 1}})})
+    assert "mem_swappiness" in message.split("Warnings:")[1]
 
 
 def test_the_images_of_commits_are_collected_on_all_nodes_once_no_version_needs_them(swarm, stack):

@@ -166,11 +166,11 @@ def test_removing_the_ingress_network_needs_confirmation(swarm):
     swarm.docker("network", "create", "-d", "overlay", "--ingress", "ingress")
 
 
-@pytest.mark.parametrize("line", ["links: [b]", "external_links: [b]", "domainname: d",
+@pytest.mark.parametrize("line", ["links: [b]", "external_links: [b:c]", "domainname: d",
                                   "mac_address: '02:00:00:00:00:01'", "cgroup_parent: p", "cgroupns_mode: host"])
-def test_harmless_keys_that_docker_stack_ignores_cause_a_warning(daemon, line):
+def test_keys_that_docker_stack_ignores_are_refused_if_they_cannot_apply(daemon, line):
     done = shoal(daemon, "stack", "config", "-c", "-", reply=f"services: {{a: {{image: i, {line}}}}}")
-    assert done.returncode == 0 and f"{line.split(':')[0]} is ignored" in done.stderr
+    assert done.returncode == 1 and line.split(":")[0] in done.stderr
 
 
 def test_flags_that_name_the_only_choice(daemon, name):

@@ -186,9 +186,9 @@ REFUSED = {
         {"Type": "volume", "Source": "v", "Target": "/v", "VolumeOptions": {
             "DriverConfig": {"Options": {"what": "ever"}}}}]}}, "what"),
     "Tmpfs option": ({"ContainerSpec": {"Mounts": [
-        {"Type": "tmpfs", "Target": "/v", "TmpfsOptions": {"Options": [["suid"]]}}]}}, "suid"),
+        {"Type": "tmpfs", "Target": "/v", "TmpfsOptions": {"Options": [["rbind"]]}}]}}, "rbind"),
     "Tmpfs option with a value": ({"ContainerSpec": {"Mounts": [
-        {"Type": "tmpfs", "Target": "/v", "TmpfsOptions": {"Options": [["uid", "1"]]}}]}}, "uid"),
+        {"Type": "tmpfs", "Target": "/v", "TmpfsOptions": {"Options": [["uid", "1,dev"]]}}]}}, "uid"),
     "Propagation": ({"ContainerSpec": {"Mounts": [
         {"Type": "bind", "Source": "/", "Target": "/v", "BindOptions": {"Propagation": "x"}}]}},
                     "propagation"),

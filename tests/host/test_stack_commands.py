@@ -161,7 +161,15 @@ def test_a_variable_that_json_would_alter_is_deployed_in_steps(swarm, project):
     assert json.loads(swarm("config", "inspect", "latin_c"))[0]["Spec"]["Data"] == "6Q=="
 
 
-def test_a_tilde_without_home_is_a_relative_path_with_a_warning(daemon, swarm, tmp_path):
+def test_a_deployment_in_steps_refuses_a_changed_network(swarm, project):
+    file, latin = WEB + "configs: {c: {environment: A}}\n", os.fsdecode(b"\xe9")
+    (project / "stack.yml").write_text(file)
+    for _ in range(2):
+        deploy(swarm.host, project, "steps", A=latin)
+    (project / "stack.yml").write_text(file + "networks: {default: {internal: true}}")
+    assert "cannot change internal" in deploy(swarm.host, project, "steps", 1, A=latin).stderr
+
+
+def test_a_tilde_without_home_is_refused(daemon, swarm, tmp_path):
     (tmp_path / "stack.yml").write_text(WEB + "    volumes: ['~/data:/data']\n")
-    assert deploy(f"unix://{daemon.socket}", tmp_path, "tilde", HOME=None).stderr.count("HOME is not set") == 1
-    assert container(swarm, "tilde_web")["Mounts"][0]["Source"] == f"{tmp_path}/~/data"
+    assert deploy(f"unix://{daemon.socket}", tmp_path, "tilde", 1, HOME=None).stderr.count("HOME is not set") == 1

@@ -60,6 +60,7 @@ VALUES = {
     "n.name": "other-name", "external.name": "shared", "file": "value.txt", "n.environment": "VALUE",
     "template_driver": "golang", "include": ["more.yaml"], "version": "3.9",
     "cpu_quota": 50000, "cpu_period": 50000, "mem_swappiness": 10, "memswap_limit": "128m",
+    "links": ["n:other"], "external_links": ["outside:other"],
     "a.platform": f"linux/{platform.machine()}",
 }
 
@@ -70,6 +71,10 @@ WITHOUT_EFFECT = {
     "services.a.depends_on.n.restart": "it applies when the dependency gets new tasks",
     "services.a.env_file.required": "the file exists",
     "services.a.volumes.bind.selinux": "its values ask for nothing without SELinux",
+    "services.a.expose": "services on a network reach all of each other's ports",
+    "services.a.ports.app_protocol": "it is a hint that nothing acts on",
+    "services.a.pull_refresh_after": "each deployment resolves the tag again",
+    "services.a.(attach|develop.*)": "it concerns only a command of Compose",
 }
 
 
@@ -145,11 +150,6 @@ def with_externals(file):
         file[section]["n"] = {"external": True, "name": "outside"}
 
 
-def with_overrides(file):
-    file["services"]["a"]["healthcheck"] = {"disable": True}
-    file["services"]["a"]["deploy"]["restart_policy"] = {"condition": "any"}
-
-
 def with_unused_objects(file):
     del file["services"]["a"]["networks"], file["services"]["a"]["volumes"]
 
@@ -158,7 +158,6 @@ def with_unused_objects(file):
 VARIANTS = {
     "plain": (lambda file: None, ".*"),
     "external": (with_externals, r"(networks|volumes|secrets|configs)\.n\.(?!name|external).*"),
-    "overridden": (with_overrides, r"services\.a\.(restart|healthcheck\.(?!disable).*)"),
     "unused": (with_unused_objects, r"(networks|volumes)\.n\.(?!external).*"),
 }
 
@@ -250,5 +249,6 @@ def test_a_changed_key_is_applied_or_named(caller, tmp_path, variant):
         caller.ask("DELETE", f"/stacks/{variant}")
     print(variant, dict(collections.Counter(result.split(":")[0] for result in outcomes.values())))
     faults = [f"{key}: {result}" for key, result in outcomes.items()
-              if result not in (["ignored"] if key in WITHOUT_EFFECT else ["applied", "warned", "refused"])]
+              if result not in (["ignored"] if re.fullmatch("|".join(WITHOUT_EFFECT), key)
+                                else ["applied", "warned", "refused"])]
     assert not faults, "\n".join(faults)

@@ -34,19 +34,22 @@ class Stack:
     def warnings(self, *args, **members):
         return "\n".join(warning["Message"] for warning in self.put(*args, **members)["Warnings"])
 
+    def refusal(self, file, **members):
+        return "\n".join(error["Message"] for error in self.put(file, 400, **members)["Errors"])
+
     def spec(self, service):
         return self.caller.get(f"/services/{self.name}_{service}")["Spec"]
 
-    def shoal(self, *args, cwd=None):
+    def shoal(self, *args, cwd=None, status=0):
         done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{self.host.sock}", *args, self.name], cwd=cwd,
                               env={"HOME": str(self.host.root)}, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done
+        assert done.returncode == status, done
         return done.stdout + done.stderr
 
-    def plan(self, file):
+    def plan(self, file, status=0):
         path = self.host.root / f"{self.name}.yaml"
         path.write_text(json.dumps(file))
-        return self.shoal("stack", "plan", "--resolve-image=never", "-c", path)
+        return self.shoal("stack", "plan", "--resolve-image=never", "-c", path, status=status)
 
     def drift(self):
         return self.caller.get(self.path)["Drift"]
@@ -155,17 +158,20 @@ def test_the_documented_parameters_are_known(stack):
         assert re.findall(r'unknown query parameter "?([\w-]+)', text)[:1] == ["last"], (name, text)
 
 
-def test_a_changed_network_is_a_warning_in_plans_and_deployments_and_is_drift(stack):
-    file = {"services": {"a": IDLE}}
+def test_a_changed_network_is_refused_in_plans_and_deployments(stack):
+    file = {"services": {"a": IDLE},
+            "networks": {"default": {"labels": {"a": "b"}, "ipam": {"config": [{"subnet": "10.87.0.0/24"}]}}}}
     stack.put(file, 201)
+    for settings, keys in (({"internal": True, "driver_opts": {"encrypted": ""}}, "internal, driver_opts"),
+                           ({"ipam": {"config": [{"subnet": "10.86.0.0/24"}]}, "labels": {"a": "c"}}, "ipam, labels")):
+        changed = {"services": {"a": IDLE, "b": IDLE}, "networks": {"default": settings}}
+        for text in stack.plan(changed, 1), stack.refusal(changed, query="dry-run"), stack.refusal(changed):
+            assert f"cannot change {keys} of the existing network {stack.name}_default" in text
+    assert stack.caller.ask("GET", f"/services/{stack.name}_b")[0] == 404 and stack.drift() == []
     file["networks"] = {"default": {"driver": "overlay", "enable_ipv4": True, "ipam": {"driver": "default"}}}
-    assert stack.warnings(file) == "" and stack.drift() == []
-    file["networks"] = {"default": {"internal": True, "driver_opts": {"encrypted": ""}}}
-    for text in stack.plan(file), stack.warnings(file, query="dry-run"), stack.warnings(file), stack.warnings(file):
-        assert f"network {stack.name}_default keeps its settings for internal, driver_opts" in text
+    assert stack.warnings(file) == ""
     drift, = stack.drift()
-    assert drift["Network"] == f"{stack.name}_default"
-    assert {"Field": "Internal", "From": "true", "To": "false"} in drift["Changes"]
+    assert drift["Network"] == f"{stack.name}_default" and "Labels.a" in [c["Field"] for c in drift["Changes"]]
     assert f"network {stack.name}_default has other settings" in stack.shoal("stack", "export")
 
 
@@ -177,22 +183,45 @@ def test_a_stack_of_docker_has_the_networks_of_its_file(host, stack, tmp_path):
     assert stack.warnings(file) == "" and stack.drift() == []
 
 
-def test_a_volume_with_other_options_is_reported_until_it_is_removed(host, stack):
+def test_other_options_of_a_volume_are_refused_until_it_is_removed(host, stack, tmp_path):
     def file(size):
         return {"services": {"a": {**IDLE, "volumes": ["data:/data"]}},
                 "volumes": {"data": {"driver_opts": {"type": "tmpfs", "device": "tmpfs", "o": f"size={size}"}}}}
 
+    def status(size):
+        return stack.caller.ask("PUT", f"{stack.path}?resolve-image=never&dry-run",
+                                {"Files": {"compose.yaml": json.dumps(file(size))}})[0]
+
+    def create():
+        host.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=1m", volume)
+
     volume = f"{stack.name}_data"
-    host.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=1m", volume)
-    wait_for("the node's report", lambda: "other driver_opts" in stack.warnings(file("2m"), query="dry-run"))
+    create()
+    wait_for("the node's report", lambda: status("2m") == 400)
     assert stack.warnings(file("1m"), 201) == "" and stack.drift() == []
-    for text in stack.plan(file("2m")), stack.warnings(file("2m")), stack.warnings(file("2m")):
-        assert f"volume {volume} exists with other driver_opts on node" in text
-    assert stack.drift() == [{"Service": "", "Volume": volume, "State": "changed"}]
-    assert stack.warnings(file("1m")) == ""
-    assert "exists with other driver_opts" in stack.warnings(file("2m"))
+    (tmp_path / "stack.yml").write_text(json.dumps(file("2m")))
+    by_docker = subprocess.run(["docker", "-H", f"unix://{host.sock}", "stack", "deploy", "--resolve-image=never", "-c",
+                                tmp_path / "stack.yml", stack.name], capture_output=True, text=True, check=False)
+    for text in stack.plan(file("2m"), 1), stack.refusal(file("2m")), by_docker.stderr:
+        assert f"cannot change driver_opts of volume {volume}, which exists on node" in text
+    assert "cannot change driver_opts" in stack.refusal({**file("1m"), "volumes": {"data": {}}})
     host.docker("volume", "rm", volume)
-    wait_for("no drift", lambda: not stack.drift())
+    wait_for("the node's report", lambda: status("2m") == 200)
+    stack.put(file("2m"))
+    create()
+    wait_for("drift", lambda: stack.drift() == [{"Service": "", "Volume": volume, "State": "changed"}])
+    assert f"volume {volume} exists with other driver_opts on node" in stack.warnings(file("2m"))
+    host.docker("service", "scale", "--detach", f"{stack.name}_a=0")
+
+
+def test_another_driver_for_the_volume_of_a_plugin_is_refused(stack):
+    def file(**volume):
+        return {"services": {"a": {**IDLE, "volumes": ["data:/data"]}}, "volumes": {"data": volume}}
+
+    stack.put(file(driver="one"), 201)
+    assert "cannot change driver of volume" in stack.refusal(file(driver="two"))
+    assert "cannot change driver_opts of volume" in stack.refusal(file(driver="one", driver_opts={"a": "b"}))
+    stack.put(file(driver="two", name="other"))
 
 
 def test_an_external_volume_that_no_node_has_is_a_warning(host, stack):

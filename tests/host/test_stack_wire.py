@@ -332,6 +332,8 @@ DIFFERENT = {
     # Docker drops these two in silence.
     "tmpfs": "Mounts",
     "oom": "OomScoreAdj",
+    # The name is an alias; docker ignores it.
+    "container_name": "Aliases",
     # Maps merge in depth; docker puts one network in place of the other.
     "sections_merged": "networks.st_n.Labels",
     # A test is one command; docker appends the second to the first.

@@ -230,10 +230,10 @@ def test_a_stack_has_its_secrets_networks_and_ports(swarm, tmp_path):
 
 
 @slow
-def test_userns_mode_host_in_a_stack_causes_a_warning(swarm, tmp_path):
+def test_userns_mode_host_in_a_stack_exempts_the_service(swarm, tmp_path):
     (tmp_path / "stack.yml").write_text(json.dumps({"services": {"web": {"image": IMAGE, "userns_mode": "host"}}}))
     done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{swarm.sock}", "stack", "deploy", "-d",
                            "--resolve-image=never", "-c", tmp_path / "stack.yml", "old"],
                           capture_output=True, text=True, check=True, timeout=60)
-    assert "add shoal.userns: host to its labels" in done.stderr
+    assert "userns" not in done.stderr and '"shoal.userns": "host"' in swarm.docker("service", "inspect", "old_web")
     shoal(swarm, "stack", "rm", "old")

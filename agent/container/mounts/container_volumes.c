@@ -25,6 +25,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/fs/below.h"
+#include "model/service/mount.h"
 #include "model/value/volume_driver.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
@@ -88,8 +89,12 @@ static int make_volume(const struct engine *engine, const struct container *c,
 			   .created_ns = clock_wall_ns(),
 			   .named = !container_mount_is_anonymous(c, m)};
 	auto_free char *plugin = NULL;
-	int rc;
+	int rc = c->task && requested && mount_is_external(requested, &c->config.labels)
+			 ? volume_external_check(engine, m->name, e)
+			 : 0;
 
+	if (rc < 0)
+		return rc;
 	if (requested && requested->volume) {
 		for (size_t i = 0; i < requested->volume->labels.n; i++)
 			strmap_set(&v.labels, requested->volume->labels.v[i].key,

@@ -22,6 +22,7 @@
 #include "model/host/health.h"
 #include "model/host/task_rights.h"
 #include "model/service/mount.h"
+#include "model/service/tmpfs.h"
 #include "model/value/seccomp_profile.h"
 
 #define MEMORY_MAX (1LL << 60) /* bytes; doubling it must not overflow */
@@ -446,6 +447,15 @@ static int check_inside(const char *field, const char *path, struct err *e)
 		       : 0;
 }
 
+static int tmpfs_options_check(const char *text, struct err *e)
+{
+	struct mount m = {0};
+	int rc = mount_tmpfs_parse(text, &m, e);
+
+	table_done(&mount_table, &m);
+	return container_field_error(rc, "HostConfig.Tmpfs", e);
+}
+
 /* Rejects paths that the runtime would silently resolve to another place inside the root. */
 static int check_paths(const struct host_config *h, struct err *e)
 {
@@ -462,6 +472,8 @@ static int check_paths(const struct host_config *h, struct err *e)
 		if (path_escapes(parent))
 			return err_set(e, -EINVAL,
 				       "invalid HostConfig.Tmpfs: destination can't be '/'");
+		if (tmpfs_options_check(tmpfs->value, e) < 0)
+			return -EINVAL;
 	}
 	STRS_EACH (path, &h->masked_paths)
 		if (check_inside("MaskedPaths", path, e) < 0)

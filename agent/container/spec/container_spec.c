@@ -26,6 +26,7 @@
 #include "model/host/exec.h"
 #include "model/host/proxy.h"
 #include "model/service/mount.h"
+#include "model/service/tmpfs.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/process/process.h"
 #include "runtime/container/spec/defaults.h"

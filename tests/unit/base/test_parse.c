@@ -50,13 +50,14 @@ static void sizes_in_both_syntaxes(void **state)
 		{"1.5GiB", BAD, 3LL << 29},
 		{"1 k", BAD, 1024},
 		{"1kib", BAD, 1024},
+		{"512Mi", BAD, 512 << 20},
 		{"+1", 1, BAD},
 		{"9223372036854775807", INT64_MAX, BAD},
 	};
 	static const char *const bad[] = {
 		"",     "x",   "k",      "1x",       "-1",
 		"0x10", "inf", "nan",    "1kk",      "1bb",
-		"1ki",  "1ib", "1.5.gb", "8388608t", "9223372036854775808",
+		"1kii", "1ib", "1.5.gb", "8388608t", "9223372036854775808",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

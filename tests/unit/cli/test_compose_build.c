@@ -152,10 +152,9 @@ static void test_different_builds_of_one_image_cause_a_warning(void **state)
 	struct made m;
 
 	make_building(&m, files);
-	assert_sound(&m);
-	assert_int_equal(m.p.warnings.n, 1);
+	assert_int_equal(m.p.problems.n, 1);
 	assert_non_null(
-		strstr(m.p.warnings.v[0], "services a and c build the image x differently"));
+		strstr(m.p.problems.v[0], "services a and c build the image x differently"));
 	unmake(&m);
 }
 

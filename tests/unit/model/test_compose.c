@@ -172,7 +172,7 @@ static void what_is_wrong_is_said_with_its_place(void **state)
 	refuses(A "    volumes: [\"v:/x\"]\n", "v is not declared");
 	refuses(A "    volumes: [\"/v:/x:rp\"]\n", "unknown option rp");
 	refuses(A "    networks: [other]\n", "other is not declared");
-	refuses(A "    tmpfs: ['/t:uid=5']\n", "unknown option uid=5 for /t");
+	refuses(A "    tmpfs: ['/t:owner=5']\n", "tmpfs: /t: invalid tmpfs option \"owner=5\"");
 	refuses(A "    command: \"a 'b\"\n", "unterminated quote");
 	refuses(A "    deploy: {mode: global, replicas: 2}\n", "replicas cannot be used with");
 	refuses(A "    deploy: {replicas: 100001}\n", "is not between 0 and 100000");
@@ -193,15 +193,15 @@ static void all_problems_are_told_at_once(void **state)
 
 	make_text(&m, A "    pid: host\n    ipc: host\n    build: .\n    container_name: x\n");
 	assert_int_equal(m.p.problems.n, 2);
-	assert_int_equal(m.p.warnings.n, 2);
-	assert_non_null(strstr(m.p.warnings.v[1], "build is ignored"));
+	assert_int_equal(m.p.warnings.n, 1);
+	assert_non_null(strstr(m.p.warnings.v[0], "build is ignored"));
 	unmake(&m);
 }
 
 static void the_host_network_warns_about_ports(void **state)
 {
 	static const char *const rows[][2] = {
-		{"ports: ['80:81']", "ports is ignored"},
+		{"ports: ['80:80', '81']", NULL},
 		{"deploy: {update_config: {order: start-first}}", "use stop-first"},
 		{"deploy: {replicas: 2}", "max_replicas_per_node"},
 		{"deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}", NULL},

@@ -107,6 +107,75 @@ static void values(void **state)
 	}
 }
 
+/* Text counts as values too, wherever an alias, a variable or an env_file repeats it. */
+static void repeated_text(void **state)
+{
+	static const char *const uses[] = {"user: *long", "user: $LONG", "environment: [LONG]",
+					   "env_file: .env"};
+	const size_t bytes = (size_t)LIMIT_COMPOSE_VALUE_BYTES * 1000;
+	auto_free char *env = xasprintf("LONG=%0*d\n", (int)bytes, 0);
+
+	for (size_t i = 0; i < 2 * ARRAY_LEN(uses); i++) {
+		const unsigned services = LIMIT_COMPOSE_NODES / 1000 - (i % 2 ? 0 : 3);
+		auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
+		struct made m;
+
+		buf_addf(&b, "x-long: &long %0*d\nservices:\n", (int)bytes, 0);
+		for (unsigned k = 0; k < services; k++)
+			buf_addf(&b, "  s%u: {image: i, %s}\n", k, uses[i / 2]);
+		make(&m,
+		     (const struct memory_file[]){{"c.yml", buf_text(&b)}, {"/dir/.env", env}, {0}},
+		     NULL);
+		if (i % 2) {
+			const char *text = m.rc < 0         ? m.e.msg
+					   : m.p.problems.n ? m.p.problems.v[0]
+							    : "";
+
+			assert_non_null(strstr(text, "c.yml:"));
+			assert_non_null(strstr(text, "each 256 bytes of text count as one more"));
+		} else {
+			assert_sound(&m);
+		}
+		unmake(&m);
+	}
+}
+
+static void many_services_share_many_variables(void **state)
+{
+	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
+
+	buf_adds(&b, "x-env: &env\n");
+	for (unsigned i = 0; i < 250; i++)
+		buf_addf(&b, "  V%u: v\n", i);
+	buf_adds(&b, "services:\n");
+	for (unsigned i = 0; i < 200; i++)
+		buf_addf(&b, "  s%u: {image: i, environment: *env}\n", i);
+	sound(buf_text(&b));
+}
+
+static void a_merged_list(void **state)
+{
+	for (unsigned extra = 0; extra < 2; extra++) {
+		auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
+		struct made m;
+
+		buf_adds(&b, A "x-a: [");
+		for (unsigned i = 1; i < LIMIT_COMPOSE_LIST + extra; i++)
+			buf_addf(&b, "%u,", i);
+		buf_adds(&b, "]\n");
+		make(&m,
+		     (const struct memory_file[]){
+			     {"c.yml", buf_text(&b)}, {"d.yml", "x-a: [0]"}, {0}},
+		     NULL);
+		if (extra)
+			assert_string_equal(m.e.msg, "d.yml:1:1: a list or map has more than 2048 "
+						     "entries after merging");
+		else
+			assert_sound(&m);
+		unmake(&m);
+	}
+}
+
 static void a_list(void **state)
 {
 	for (unsigned extra = 0; extra < 2; extra++) {
@@ -178,6 +247,9 @@ int main(void)
 		TEST(a_text),
 		TEST(files),
 		TEST(values),
+		TEST(repeated_text),
+		TEST(many_services_share_many_variables),
+		TEST(a_merged_list),
 		TEST(a_list),
 		TEST(variables_in_one_another),
 		TEST(services_that_extend_one_another),

@@ -24,6 +24,16 @@ static int check(const char *name, const char *value, const char *network_mode)
 	return rc;
 }
 
+static void the_advice_for_a_path_encodes_a_whole_character(void **state)
+{
+	CLEANUP(strmap_done) struct strmap labels = {0};
+	struct err e = ERR_INIT;
+
+	strmap_set(&labels, READY_HTTP_LABEL, "80/sant\xc3\xa9\xc3\xa9");
+	assert_int_equal(probe_labels_check(&labels, NULL, NULL, &e), -EINVAL);
+	assert_string_equal(strstr(e.msg, "write it as"), "write it as %C3%A9");
+}
+
 static void a_label_names_only_a_port_and_a_path(void **state)
 {
 	static const char *const bad[] = {"0",          "65536",   "4294967376", "-1",     " 80",
@@ -111,6 +121,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(a_label_names_only_a_port_and_a_path),
+		TEST(the_advice_for_a_path_encodes_a_whole_character),
 		TEST(a_command_is_text_or_an_array_of_strings),
 		TEST(readiness_starts_until_it_passes_and_ends_with_one_failure),
 		TEST(a_response_is_complete_with_its_last_byte),
