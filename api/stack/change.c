@@ -120,6 +120,7 @@ static int options_read(struct stack_change *c)
 	c->streams = flag_read(r, "progress", true);
 	c->rotate = flag_read(r, "rotate", false);
 	c->request.prune = flag_read(r, "prune", false);
+	c->removes_dropped = !http_query_get(r->query, "prune");
 	c->request.rollback_on_failure = flag_read(r, "rollback-on-failure", false);
 	if (expiry_read(r, &c->request) < 0 ||
 	    query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
@@ -379,6 +380,9 @@ void stack_request_fill(struct stack_change *c, const struct store *store)
 	LIST_MOVE(&c->request.external_networks, &from->external_networks);
 	if (json_write(&compose_source_table, &from->source, &source) == 0)
 		content->source = (struct bytes){xmemdup(source.p, source.len), source.len};
+	if (c->removes_dropped &&
+	    control_feature_check(store, FEATURE_DATA_DEFAULTS, "", NULL) == 0)
+		c->request.origin = TAKE_PTR(from->origin);
 	if (c->rotate) {
 		LIST_EACH (spec, &content->secrets)
 			rotation_allow(store, KIND_SECRET, spec);

@@ -63,6 +63,7 @@ struct stack_change {
 	const struct access_token *token; /* the caller's, or NULL */
 	enum control_op op;
 	bool dry_run, wait, streams, rotate;
+	bool removes_dropped; /* the request says nothing about pruning */
 	int64_t check;
 	int64_t timeout_s; /* without progress; 0 for no limit, -1 for the default */
 

@@ -194,14 +194,16 @@ static char *host_path_warning(const struct stack_change *c, const struct store 
 	if (old && mount_is_shipped(old))
 		return xasprintf("service %s has shipped files at %.150s, and this deployment "
 				 "replaces them with the node's path %.200s; to keep shipping "
-				 "them, use `shoal stack deploy --ship-files`",
+				 "them, mark the mount as read-only (:ro) and omit "
+				 "--ship-files=false",
 				 spec->name, m->target, m->source);
 	if ((service_can_have_home(spec) &&
 	     (strs_has(&c->request.local_services, spec->name) || (old && r->writable))) ||
 	    !service_allows_other_node(store, spec, client_node(c)))
 		return NULL;
-	return xasprintf("service %s can run on a node that lacks %s%.200s; send it to the nodes "
-			 "with `shoal stack deploy --ship-files`, or use a named volume for data",
+	return xasprintf("service %s can run on a node that lacks %s%.200s; files are sent to the "
+			 "nodes if they exist and the mount is read-only (:ro), unless you use "
+			 "--ship-files=false; for data, use a named volume",
 			 spec->name, clean_path_below(".", r->path) ? "./" : "", r->path);
 }
 

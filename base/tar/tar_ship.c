@@ -129,7 +129,7 @@ static int header_add(struct packer *k, struct tar_member m)
 			       "image, or use a named volume for data",
 			       LIMIT_SHIP_BYTES >> 20);
 	if (!k->path.len) {
-		k->has_content = m.size > 0;
+		k->has_content = m.type != TAR_DIRECTORY;
 		k->is_directory = m.type == TAR_DIRECTORY;
 	} else if (m.type != TAR_DIRECTORY && !tar_ship_is_placeholder(path_last_name(m.name))) {
 		k->has_content = true;

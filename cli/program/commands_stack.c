@@ -11,6 +11,9 @@
 #define COMPOSE_FILE \
 	{"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\" to read from stdin"}
 #define PROFILE {"profile", 0, FLAG_LIST, "Also deploy the services of this profile"}
+#define PRUNE \
+	{"prune", 0, FLAG_BOOL, \
+	 "Remove all services that the files lack; false keeps even those that they dropped"}
 #define WAIT_POLL \
 	{"converge-deadline", 0, FLAG_DURATION, \
 	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"}, \
@@ -25,7 +28,7 @@
 	{"expire-volumes", 0, FLAG_BOOL, "When it expires, also delete the volumes that it creates"}, \
 	{"file", 0, FLAG_STRING, "Path of the Compose file in the repository"}, \
 	{"interval", 0, FLAG_DURATION, "Time between polls, at least 10s (default 3m)"}, \
-	{"prune", 0, FLAG_BOOL, "Remove the services that a commit no longer has"}, \
+	PRUNE, \
 	{"registry-login", 0, FLAG_LIST, \
 	 "Log in to a registry with the USER:PASSWORD in a secret (REGISTRY=SECRET)"}, \
 	{"secret-var", 0, FLAG_LIST, "Set a variable to the content of a secret (NAME=SECRET)"}, \
@@ -33,7 +36,8 @@
 	{"var-file", 0, FLAG_LIST, "Set the variables of this local file, which is like .env"}, \
 	{"webhook", 0, FLAG_BOOL, "Create and print a new key for the stack's webhook"}
 #define SHIP_FILES \
-	{"ship-files", 0, FLAG_BOOL, "Send the sources of relative bind mounts to the nodes, read-only"}
+	{"ship-files", 0, FLAG_BOOL, \
+	 "Also send writable relative bind sources to the nodes; false sends none"}
 #define RESOLVE_IMAGE \
 	{"resolve-image", 0, FLAG_STRING, \
 	 "Query the registry for image digests (always, changed, never; default always)"}
@@ -58,7 +62,7 @@ static const struct flag stack_deploy_flags[] = {
 	 "Remove the stack after this time, such as 3d or 12h, or never"},
 	{"expire-volumes", 0, FLAG_BOOL,
 	 "When it expires, also delete the volumes that it creates"},
-	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
+	PRUNE,
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 	{"rollback-on-failure", 0, FLAG_BOOL, "Undo all changed services if one of them fails"},
 	SHIP_FILES,
@@ -84,9 +88,7 @@ static const struct flag stack_grants_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Only display grants"},
 };
 static const struct flag stack_plan_flags[] = {
-	RESOLVE_IMAGE, COMPOSE_FILE,
-	PROFILE,       {"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
-	SHIP_FILES,    TABLE_OR_JSON,
+	RESOLVE_IMAGE, COMPOSE_FILE, PROFILE, PRUNE, SHIP_FILES, TABLE_OR_JSON,
 };
 static const struct flag stack_ps_flags[] = {TASK_FLAGS};
 static const struct flag stack_services_flags[] = {FILTER, FORMAT, QUIET};

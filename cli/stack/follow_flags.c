@@ -79,13 +79,16 @@ static int expires_check(const struct flags *f, struct err *e)
 
 int follow_flags_spec(const struct flags *f, struct follow_spec *ret, struct err *e)
 {
+	const bool prune = flag_true(f, "prune");
+
 	*ret = (struct follow_spec){.url = xstrdup(f->args[1]),
 				    .branch = xstrdup(flag_text(f, "branch")),
 				    .file = xstrdup(flag_text(f, "file")),
 				    .interval = interval_read(f),
 				    .credential = xstrdup(flag_text(f, "credential")),
 				    .build = flag_true(f, "build"),
-				    .prune = flag_true(f, "prune"),
+				    .prune = flag_is_set(f, "prune") ? xmemdup(&prune, sizeof prune)
+								     : NULL,
 				    .expires = xstrdup(flag_text(f, "expires")),
 				    .expire_volumes = flag_true(f, "expire-volumes")};
 	return expires_check(f, e) < 0 ? e->code : maps_read(f, ret, e);
@@ -176,6 +179,11 @@ static void pairs_add(struct buf *b, const char *flag, const struct strmap *map)
 	}
 }
 
+static const char *prune_flag(const struct follow_spec *spec)
+{
+	return !spec->prune ? "" : *spec->prune ? " --prune" : " --prune=false";
+}
+
 char *follow_flags_text(const struct follow_spec *spec)
 {
 	auto_buf b = BUF_INIT(SIZE_MAX);
@@ -186,7 +194,7 @@ char *follow_flags_text(const struct follow_spec *spec)
 	flag_add(&b, "file", spec->file);
 	flag_add(&b, "interval", interval);
 	flag_add(&b, "credential", spec->credential);
-	(void)buf_addf(&b, "%s%s", spec->build ? " --build" : "", spec->prune ? " --prune" : "");
+	(void)buf_addf(&b, "%s%s", spec->build ? " --build" : "", prune_flag(spec));
 	flag_add(&b, "expires", spec->expires);
 	(void)buf_adds(&b, spec->expire_volumes ? " --expire-volumes" : "");
 	pairs_add(&b, "var", &spec->variables);
@@ -214,7 +222,7 @@ void follow_flags_reset_warn(struct cli *c, const struct follow_spec *old,
 	flag_add(&b, "credential", spec->credential ? NULL : old->credential);
 	flag_add(&b, "expires", spec->expires ? NULL : old->expires);
 	(void)buf_addf(&b, "%s%s", old->build && !spec->build ? " --build" : "",
-		       old->prune && !spec->prune ? " --prune" : "");
+		       spec->prune ? "" : prune_flag(old));
 	dropped_add(&b, "var", &old->variables, &spec->variables, &spec->secret_variables);
 	dropped_add(&b, "secret-var", &old->secret_variables, &spec->variables,
 		    &spec->secret_variables);

@@ -60,6 +60,14 @@ static enum relative_state source_locate(const char *stack, const struct relativ
 	return stack_relative_locate(shipment->cli, stack, m, shipment->project->in->ships);
 }
 
+static bool source_selects(const char *stack, const struct relative_mount *m, bool written,
+			   void *data)
+{
+	const struct stack_shipment *shipment = data;
+
+	return stack_relative_selects(shipment->cli, stack, m, written);
+}
+
 struct session {
 	struct strmap env;
 	struct compose_input in;
@@ -75,23 +83,27 @@ struct session {
  * built.
  */
 static int stack_session_open(struct cli *c, const struct flags *f, const char *name, bool raw,
-			      bool ships, enum compose_builds builds, struct session *s)
+			      enum compose_builds builds, struct session *s)
 {
+	const bool deploys = s->shipment.cli != NULL; /* `stack config` ships nothing */
 	struct err e = ERR_INIT;
+	int status;
 
 	stack_environment(&s->env);
 	s->cwd = getcwd(NULL, 0);
-	s->in = (struct compose_input){.files = flag_list(f, "compose-file"),
-				       .profiles = flag_list(f, "profile"),
-				       .env = &s->env,
-				       .cwd = s->cwd ? s->cwd : "/",
-				       .raw = raw,
-				       .builds = builds,
-				       .read = file_get,
-				       .ship = stack_ship_digest,
-				       .locate = source_locate,
-				       .ships = ships,
-				       .data = &s->shipment};
+	s->in = (struct compose_input){
+		.files = flag_list(f, "compose-file"),
+		.profiles = flag_list(f, "profile"),
+		.env = &s->env,
+		.cwd = s->cwd ? s->cwd : "/",
+		.raw = raw,
+		.builds = builds,
+		.read = file_get,
+		.ship = stack_ship_digest,
+		.locate = source_locate,
+		.selects = deploys && !flag_is_set(f, "ship-files") ? source_selects : NULL,
+		.ships = deploys && flag_true(f, "ship-files"),
+		.data = &s->shipment};
 	s->shipment.project = &s->p;
 	if (compose_load(&s->in, &s->p, &e) < 0) {
 		(void)messages_print(c, &s->p);
@@ -101,7 +113,11 @@ static int stack_session_open(struct cli *c, const struct flags *f, const char *
 		stack_make(&s->p, name, &s->stack);
 	if (!s->p.problems.n)
 		stack_ship_complete(&s->p, &s->stack);
-	return messages_print(c, &s->p);
+	status = messages_print(c, &s->p);
+	if (s->shipment.failed && !s->in.ships)
+		(void)fputs("To mount the nodes' own paths instead, use --ship-files=false.\n",
+			    c->err);
+	return status;
 }
 
 static void session_close(struct session *s)
@@ -117,7 +133,7 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
 	bool raw = flag_true(f, "skip-interpolation");
 	struct session s = {0};
-	int status = stack_session_open(c, f, "stack", raw, false, COMPOSE_BUILDS_NAMED, &s);
+	int status = stack_session_open(c, f, "stack", raw, COMPOSE_BUILDS_NAMED, &s);
 
 	if (status == 0)
 		compose_present(&s.p, raw ? NULL : &s.stack);
@@ -138,11 +154,11 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 	struct session s = {.shipment.cli = c};
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
-					flag_true(f, "ship-files"), COMPOSE_BUILDS_NAMED, &s);
+					COMPOSE_BUILDS_NAMED, &s);
 
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
 		status = cli_fail(c, &e);
-	if (status == 0 && stack_plan(c, f, &s.stack, &e) < 0)
+	if (status == 0 && stack_plan(c, f, &s.p, &s.stack, &e) < 0)
 		status = (e.code == -EPERM || e.code == -ENOENT) &&
 					 stack_relative_settle(c, &s.stack, true) == 0 &&
 					 stack_grants_refuse(c, &s.stack)
@@ -156,7 +172,7 @@ int cli_stack_grants(struct cli *c, const struct flags *f)
 {
 	struct session s = {.shipment.cli = c};
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
-					flag_true(f, "ship-files"), COMPOSE_BUILDS_NAMED, &s);
+					COMPOSE_BUILDS_NAMED, &s);
 
 	if (status == 0)
 		(void)stack_relative_settle(c, &s.stack,
@@ -172,7 +188,7 @@ static int deploy_in_steps(struct cli *c, const struct flags *f, struct stack *s
 {
 	if (flag_is_set(f, "check-index") && stack_plan_check(c, f, s, e) < 0)
 		return e->code;
-	return stack_apply(c, s, flag_true(f, "prune"), flag_true(f, "with-registry-auth"), ret, e);
+	return stack_apply(c, f, s, ret, e);
 }
 
 int cli_stack_deploy(struct cli *c, const struct flags *f)
@@ -184,7 +200,6 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 	struct session s = {.shipment.cli = c};
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
-					flag_true(f, "ship-files"),
 					build ? COMPOSE_BUILDS_READ : COMPOSE_BUILDS_IGNORED, &s);
 
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)

@@ -48,7 +48,8 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 /* Checks that an external network exists and has swarm scope, unless it is a built-in one. */
 int stack_external_check(struct cli *c, const char *name, struct err *e);
 /* Prints what deploying the stack would do. */
-int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e);
+int stack_plan(struct cli *c, const struct flags *f, const struct compose_project *p,
+	       struct stack *s, struct err *e);
 /* Prints the grants that the stack needs. Returns the exit status. */
 int stack_grants_print(struct cli *c, const struct flags *f, const struct stack *s);
 /* If the caller's token may not deploy the stack, prints all reasons and returns true. */
@@ -57,8 +58,8 @@ bool stack_grants_refuse(struct cli *c, const struct stack *s);
 int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s, struct err *e);
 
 /*
- * Deploys the stack: creates what is missing and updates the rest. `logins` sends registry
- * credentials. The services' changes are added to `ret_services`, in the stack's order.
+ * Deploys the stack: creates what is missing and updates the rest. The services' changes are added
+ * to `ret_services`, in the stack's order.
  */
-int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins,
+int stack_apply(struct cli *c, const struct flags *f, struct stack *s,
 		struct progress_set *ret_services, struct err *e);

@@ -449,9 +449,12 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 	return 0;
 }
 
-/* Removes the stack's services that are no longer in its files. */
-static int services_prune(struct cli *c, const struct stack *s, const struct list_service_view *all,
-			  struct err *e)
+/*
+ * Removes the stack's services that its files lack. That needs --prune, because only the managers
+ * know which of them these files have dropped.
+ */
+static int services_prune(struct cli *c, const struct flags *f, const struct stack *s,
+			  const struct list_service_view *all, struct err *e)
 {
 	int rc = 0;
 
@@ -461,7 +464,13 @@ static int services_prune(struct cli *c, const struct stack *s, const struct lis
 
 		LIST_EACH (spec, &s->services)
 			kept |= v->s.spec.name && strcmp(spec->name, v->s.spec.name) == 0;
-		if (kept || rc < 0)
+		if (!kept && !flag_is_set(f, "prune"))
+			(void)fprintf(
+				c->err,
+				"warning: service %s keeps running, although these files lack it; "
+				"deploy with --prune to remove it\n",
+				v->s.spec.name);
+		if (kept || rc < 0 || !flag_true(f, "prune"))
 			continue;
 		(void)fprintf(c->out, "Removing service %s\n", v->s.spec.name);
 		path_add(&path, "/services/%", v->s.o.id);
@@ -470,16 +479,16 @@ static int services_prune(struct cli *c, const struct stack *s, const struct lis
 	return rc;
 }
 
-int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins,
+int stack_apply(struct cli *c, const struct flags *f, struct stack *s,
 		struct progress_set *ret_services, struct err *e)
 {
 	struct list_service_view all = {0};
 	struct strs changed = {0};
-	const struct apply_services to = {&all, &changed, logins};
+	const struct apply_services to = {&all, &changed, flag_true(f, "with-registry-auth")};
 	int rc = stack_get(c, "services", s->name, &list_service_view_table, &all, e);
 
-	if (rc == 0 && prune)
-		rc = services_prune(c, s, &all, e);
+	if (rc == 0)
+		rc = services_prune(c, f, s, &all, e);
 	if (rc == 0)
 		rc = networks_ensure(c, s, e);
 	if (rc == 0)

@@ -280,7 +280,7 @@ static void command_print(FILE *out, const char *stack, const struct compose_sou
 		word_print(out, " -c ", s->compose_files.v[i]);
 	STRS_EACH (profile, &s->profiles)
 		word_print(out, " --profile ", profile);
-	(void)fputs(s->shipped.n ? " --ship-files" : "", out);
+	(void)fputs(s->shipped.n && (s->ship_files || !s->directory) ? " --ship-files" : "", out);
 	word_print(out, s->built ? " --build " : " ", stack);
 	(void)fputc('\n', out);
 }

@@ -7,6 +7,7 @@
 #include "cli/call.h"
 #include "cli/service/plan.h"
 #include "cli/stack/stack.h"
+#include "model/compose/source.h"
 #include "model/service/relative_sources.h"
 #include "model/wire/plan.h"
 
@@ -43,7 +44,8 @@ static void blobs_fill(const struct stack *s, struct plan_request *ret)
 	}
 }
 
-int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e)
+int stack_plan(struct cli *c, const struct flags *f, const struct compose_project *p,
+	       struct stack *s, struct err *e)
 {
 	struct list_service_view all = {0};
 	struct plan_request request = {0}; /* borrows the stack's specifications */
@@ -70,6 +72,8 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	blobs_fill(s, &request);
 	if (flag_true(f, "prune"))
 		removed_fill(s, &all, &request.remove);
+	if (!flag_is_set(f, "prune") && s->services.n)
+		request.origin = compose_origin_new(p, s, p->dir);
 	path_add(&path, "/plan");
 	if (rc == 0)
 		rc = call_body(&plan_request_table, &request, &body, e);
@@ -82,6 +86,7 @@ int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err
 	free(request.secret_contents.v);
 	free(request.config_contents.v);
 	strs_done(&request.remove);
+	table_free(&stack_origin_table, request.origin);
 	table_done(&list_service_view_table, &all);
 	return rc;
 }

@@ -13,6 +13,7 @@
 #include "base/tar/tar_ship.h"
 #include "cli/endpoint.h"
 #include "cli/text.h"
+#include "model/service/mount.h"
 #include "model/service/relative_sources.h"
 
 /* Returns whether a path has more than directories and placeholders, or cannot be read. */
@@ -45,26 +46,47 @@ static bool daemon_is_local(struct cli *c)
 		      str_has_prefix(endpoint->url, "unix://"));
 }
 
-/* Returns whether the stack keeps data in the source, whose files must then not be shipped. */
-static bool holds_data(struct cli *c, const char *stack, const struct relative_mount *r)
+enum { USE_DATA = 1, USE_SHIPPED = 2 };
+
+/* Returns whether the stack now keeps data in the source, or ships files for the mount. */
+static unsigned present_uses(struct cli *c, const char *stack, const struct relative_mount *r)
 {
 	auto_free char *volume = relative_volume_name(stack, r->path);
 	struct list_service_view all = {0};
-	bool found = false;
+	unsigned uses = 0;
 
 	if (!c ||
 	    stack_get(c, "services", stack, &list_service_view_table, &all, &(struct err){0}) < 0)
-		return false;
+		return 0;
 	LIST_EACH (v, &all.list)
 		for (size_t i = 0;
 		     v->s.spec.task.container && i < v->s.spec.task.container->mounts.n; i++) {
 			const struct mount *m = &v->s.spec.task.container->mounts.v[i];
 
-			found |= str_same(m->source, volume) || (r->writable && !m->read_only &&
-								 str_same(m->source, r->host_path));
+			if (str_same(m->source, volume) ||
+			    (r->writable && !m->read_only && str_same(m->source, r->host_path)))
+				uses |= USE_DATA;
+			if (mount_is_shipped(m) && str_same(v->s.spec.name, r->service) &&
+			    str_same(m->target, r->target))
+				uses |= USE_SHIPPED;
 		}
 	table_done(&list_service_view_table, &all);
-	return found;
+	return uses;
+}
+
+bool stack_relative_selects(struct cli *c, const char *stack, const struct relative_mount *m,
+			    bool written)
+{
+	struct stat st;
+	const bool missing = stat(m->host_path, &st) < 0;
+
+	if (written) /* an empty file is there for a task to fill */
+		return !missing && S_ISREG(st.st_mode) && st.st_size &&
+		       !(present_uses(c, stack, m) & USE_DATA);
+	if (missing ? errno != ENOENT : has_content(AT_FDCWD, m->host_path, 0))
+		return true;
+	/* The nodes may have this path. In place of shipped files, though, it is a mistake. */
+	return present_uses(c, stack, m) & USE_SHIPPED;
 }
 
 enum relative_state stack_relative_locate(struct cli *c, const char *stack,
@@ -77,7 +99,7 @@ enum relative_state stack_relative_locate(struct cli *c, const char *stack,
 		return RELATIVE_MISSING;
 	if (!has_content(AT_FDCWD, m->host_path, 0))
 		return local ? RELATIVE_EMPTY : RELATIVE_MISSING;
-	if (ships && !holds_data(c, stack, m))
+	if (ships && !(present_uses(c, stack, m) & USE_DATA))
 		return RELATIVE_UNKNOWN;
 	return local ? RELATIVE_PRESENT : RELATIVE_REMOTE;
 }

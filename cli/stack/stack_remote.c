@@ -340,7 +340,8 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 	buf_reset(&path);
 	path_add(&path, "/stacks/%", s->name);
 	path_query(&path, "resolve-image", "never");
-	path_query(&path, "prune", flag_true(f, "prune") ? "1" : "0");
+	if (flag_is_set(f, "prune"))
+		path_query(&path, "prune", flag_true(f, "prune") ? "1" : "0");
 	if (flag_true(f, "rollback-on-failure"))
 		path_query(&path, "rollback-on-failure", "1");
 	if (flag_is_set(f, "expires"))

@@ -1,5 +1,5 @@
 /*
- * `--ship-files`. See stack_ship.h.
+ * The client's part in shipping files. See stack_ship.h.
  */
 #include "cli/stack/stack_ship.h"
 
@@ -52,8 +52,10 @@ int stack_ship_digest(const char *key, char **ret, void *data, struct err *e)
 	struct stack_shipment *shipment = data;
 	struct tar_ship s = {.out = -1, .usage = &shipment->usage};
 
-	if (source_archive(shipment->project, key, &s, e) < 0)
+	if (source_archive(shipment->project, key, &s, e) < 0) {
+		shipment->failed = true;
 		return e->code;
+	}
 	*ret = xstrdup(s.digest);
 	return 0;
 }
@@ -171,10 +173,11 @@ int stack_ship_upload(struct cli *c, const struct compose_project *p, const char
 		path_query(&path, "digest", source->value);
 		rc = call_get(c, buf_text(&path), &stored_view_table, &view, e);
 		if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-			return err_set(
-				e, -ENOSYS,
-				"cannot use --ship-files: the daemon is too old; upgrade all "
-				"nodes first");
+			return err_set(e, -ENOSYS,
+				       "cannot ship %.150s: the daemon is too old; upgrade all "
+				       "nodes first, "
+				       "or use --ship-files=false to mount the nodes' own paths",
+				       name);
 		if (rc == 0 && !view.stored) {
 			(void)fprintf(c->out, "Uploading %s\n", name);
 			rc = source_upload(c, p, source, buf_text(&path), e);

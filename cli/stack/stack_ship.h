@@ -1,6 +1,5 @@
 /*
- * `--ship-files`: hashing the sources of relative bind mounts, and uploading those that the manager
- * lacks.
+ * Hashing the sources of relative bind mounts, and uploading those that the manager lacks.
  */
 #pragma once
 
@@ -11,6 +10,7 @@ struct stack_shipment {
 	struct cli *cli; /* NULL for a command that has no daemon */
 	const struct compose_project *project;
 	struct tar_ship_usage usage;
+	bool failed; /* a source could not be archived */
 };
 
 /* The function `ship` of struct compose_input. `data` is a struct stack_shipment. */

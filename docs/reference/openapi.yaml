@@ -375,7 +375,12 @@ paths:
           in: header
           description: Credentials for the registry that their `serveraddress` names.
           schema: {type: string}
-        - {name: prune, in: query, description: Removes the services that the source lacks., schema: {type: boolean}}
+        - name: prune
+          in: query
+          description: >-
+            True removes all services that the source lacks, and false none. Without it, only those are removed that the same
+            Compose files defined earlier.
+          schema: {type: boolean}
         - {name: rotate, in: query, description: Rotates changed secrets and configs that lack the label `shoal.rotate`., schema: {type: boolean}}
         - name: rollback-on-failure
           in: query
@@ -3095,6 +3100,13 @@ components:
         Secrets: {type: array, items: {type: string}, description: Names of secrets to treat as existing.}
         Configs: {type: array, items: {type: string}, description: Names of configs to treat as existing.}
         Remove: {type: array, items: {type: string}, description: Services to remove.}
+        Origin:
+          type: object
+          description: The files that define `Services`. The plan removes the services that they have dropped, as a deployment would.
+          properties:
+            ComposeFiles: {type: array, items: {type: string}, description: Relative to `Directory`.}
+            Directory: {type: string, description: The absolute directory of the first file.}
+            InactiveServices: {type: array, items: {type: string}, description: The services of inactive profiles.}
         SecretContents:
           type: array
           description: The content of secrets with the label `shoal.rotate`. One that exists and differs is rotated.
@@ -3163,7 +3175,7 @@ components:
             a volume. One that is `empty` or `present` on the node is a host path, as is one that is not listed. One whose files
             are `remote` is refused. A source that an earlier deployment has decided stays what it is.
           additionalProperties: {type: string, enum: [missing, empty, present, remote]}
-        ShipFiles: {type: boolean, description: Relative bind sources are shipped even with a `Directory`.}
+        ShipFiles: {type: boolean, description: "With a `Directory`, writable relative bind sources are shipped too, and missing ones are refused."}
         Shipped:
           type: object
           description: >-
@@ -3331,7 +3343,7 @@ components:
         Interval: {type: integer, format: int64, description: "Nanoseconds between polls, from 10 s to 24 h. By default 3 minutes."}
         Credential: {type: string, description: The name of a secret.}
         Build: {type: boolean, description: It needs the role admin.}
-        Prune: {type: boolean}
+        Prune: {type: boolean, description: "Without it, a commit removes only the services that it drops."}
         Variables: {type: object, additionalProperties: {type: string}, description: The role read does not get the values.}
         SecretVariables: {type: object, additionalProperties: {type: string}, description: The name of each variable's secret.}
         RegistryLogins:

@@ -119,7 +119,7 @@ static void stack_content_apply(struct stack_change *x)
 	if (x->target || x->request->prune)
 		stack_prune(x);
 	else
-		stack_dropped_services_warn(x);
+		stack_dropped_services_remove(x);
 	stack_resources_apply(x);
 	stack_services_apply(x);
 	stack_renames_check(x);

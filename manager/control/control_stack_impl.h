@@ -79,8 +79,8 @@ void stack_resources_apply(struct stack_change *x);
 void stack_members_remove(struct stack_change *x);
 /* Removes the services that x->content lacks. A rollback removes only what later versions added. */
 void stack_prune(struct stack_change *x);
-/* Warns once about each service that the files have dropped since the current version. */
-void stack_dropped_services_warn(struct stack_change *x);
+/* Removes the services that the request's files have dropped. Warns once about those that stay. */
+void stack_dropped_services_remove(struct stack_change *x);
 
 /* Returns the stack's service as it was before the request, or NULL. */
 const struct service *stack_service_before(const struct stack_change *x, const char *name);

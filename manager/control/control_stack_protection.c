@@ -97,7 +97,7 @@ void stack_protection_warn(struct stack_change *x)
 	const struct service *s;
 	struct store_search w;
 
-	if (!x->target && !x->request->prune)
+	if (!x->target && !x->request->prune && !x->request->origin)
 		return;
 	stack_members_start(&w, x->control->view, KIND_SERVICE, x->request->name);
 	while ((s = pruned_next(x, &w))) {

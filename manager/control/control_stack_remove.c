@@ -9,6 +9,7 @@
 #include "manager/access/access.h"
 #include "manager/control/control_follow.h"
 #include "manager/control/control_stack_impl.h"
+#include "manager/rules/stack_dropped.h"
 
 /* Removes a member. A network, secret or config that is still in use stays, with a warning. */
 static void stack_member_remove(struct stack_change *x, const struct object *o)
@@ -82,20 +83,26 @@ void stack_prune(struct stack_change *x)
 	}
 }
 
-void stack_dropped_services_warn(struct stack_change *x)
+void stack_dropped_services_remove(struct stack_change *x)
 {
 	const struct stack_version *v = stack_version_deployed(x->control->view, x->request->name);
+	CLEANUP(strs_done) struct strs dropped = {0};
 	auto_strset listed = {0};
+	const struct stack_deployment d = {x->request->name, x->request->origin, &listed,
+					   x->request->commit != NULL};
 
 	if (!v)
 		return;
 	stack_service_names_add(x->content, &listed);
+	if (d.origin)
+		stack_dropped_find(x->control->view, &d, &dropped);
+	STRS_EACH (name, &dropped)
+		stack_member_remove(x, &stack_service_before(x, name)->o);
 	LIST_EACH (spec, &v->content.services)
 		if (!strset_has(&listed, spec->name, strlen(spec->name)) &&
-		    stack_service_before(x, spec->name))
+		    !strs_has(&dropped, spec->name) && stack_service_before(x, spec->name))
 			stack_note_add(x, KIND_SERVICE, spec->name, NULL, 0,
-				       "service %s keeps running, although the files or their "
-				       "active profiles "
-				       "no longer have it; deploy with prune to remove it",
+				       "service %s keeps running, although these files or their "
+				       "active profiles lack it; deploy with --prune to remove it",
 				       spec->name);
 }

@@ -9,6 +9,7 @@
 #include "manager/control/control_protection.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/quota/admission.h"
+#include "manager/rules/stack_dropped.h"
 #include "manager/rules/stack_sources.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
@@ -152,6 +153,40 @@ static void plan_removals_warn(struct plan *p)
 	}
 }
 
+/* Finds the stack of the request's services, which its `member` needs. */
+static int stack_find(const struct plan *p, const struct plan_request *request, const char *member,
+		      const char **ret, struct err *e)
+{
+	*ret = request->services.n ? strmap_get(&request->services.v[0].labels, LABEL_STACK) : NULL;
+	if (!*ret)
+		return err_set(e, -EINVAL, "%s needs services with the label " LABEL_STACK, member);
+	if (!access_sees_named(plan_token(p), KIND_STACK, NULL, *ret))
+		return err_set(e, -EACCES,
+			       "permission denied: stack %.100s is not one of the token's stacks",
+			       *ret);
+	return 0;
+}
+
+/* Adds the services that the request's files have dropped to those that it removes. */
+static int dropped_add(const struct plan *p, struct plan_request *request, struct err *e)
+{
+	CLEANUP(strs_done) struct strs dropped = {0};
+	auto_strset names = {0};
+	struct stack_deployment d = {.origin = request->origin, .services = &names};
+
+	if (!d.origin || control_feature_check(p->store, FEATURE_DATA_DEFAULTS, "", NULL) < 0)
+		return 0;
+	if (stack_find(p, request, "Origin", &d.stack, e) < 0)
+		return e->code;
+	LIST_EACH (spec, &request->services)
+		if (spec->name)
+			(void)strset_add(&names, spec->name, strlen(spec->name));
+	stack_dropped_find(p->store, &d, &dropped);
+	STRS_EACH (name, &dropped)
+		strs_add(&request->remove, name);
+	return 0;
+}
+
 /* Decides the relative bind sources as a deployment would. Returns its first error. */
 static int sources_settle(struct plan *p, struct plan_request *request, struct relative_result *ret,
 			  struct err *e)
@@ -160,15 +195,8 @@ static int sources_settle(struct plan *p, struct plan_request *request, struct r
 
 	if (!request->relative.all.n)
 		return 0;
-	stack = request->services.n ? strmap_get(&request->services.v[0].labels, LABEL_STACK)
-				    : NULL;
-	if (!stack)
-		return err_set(e, -EINVAL,
-			       "RelativeMounts needs services with the label " LABEL_STACK);
-	if (!access_sees_named(plan_token(p), KIND_STACK, NULL, stack))
-		return err_set(e, -EACCES,
-			       "permission denied: stack %.100s is not one of the token's stacks",
-			       stack);
+	if (stack_find(p, request, "RelativeMounts", &stack, e) < 0)
+		return e->code;
 	stack_sources_settle(p->store, stack, &request->relative, request->services.v,
 			     request->services.n, ret);
 	LIST_EACH (note, &ret->notes) {
@@ -201,6 +229,7 @@ int plan_request_all(struct plan *p, struct plan_request *request, struct err *e
 	CLEANUP(relative_result_done) struct relative_result sources = {0};
 	int rc = sources_settle(p, request, &sources, e);
 
+	rc = rc < 0 ? rc : dropped_add(p, request, e);
 	STRS_EACH (id, &request->remove)
 		rc = rc < 0 ? rc : removal_request(p, (char *)(uintptr_t)id, e);
 	LIST_EACH (n, &request->networks)

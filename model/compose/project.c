@@ -697,10 +697,12 @@ static void profiles_choose(struct compose_project *p)
 			compose_warn(p, services,
 				     "no service has the profile %.100s; check its spelling", name);
 	for (size_t i = 0; services && i < services->n;) {
-		if (service_on(p, services->v[i]))
+		if (service_on(p, services->v[i])) {
 			i++;
-		else
-			compose_remove(services, services->v[i]->key);
+			continue;
+		}
+		strs_add(&p->inactive, services->v[i]->key);
+		compose_remove(services, services->v[i]->key);
 	}
 }
 
@@ -750,6 +752,7 @@ void compose_project_done(struct compose_project *p)
 	free(p->used_files.v);
 	free(p->used_variables.v);
 	free(p->files);
+	strs_done(&p->inactive);
 	free(p->dir);
 	strmap_done(&p->shipped);
 	strmap_done(&p->vars);

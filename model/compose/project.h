@@ -28,7 +28,7 @@ struct compose_input {
 	bool keeps_secrets; /* a secret whose value is missing keeps the one in the swarm */
 	bool raw;           /* do not interpolate variables */
 	bool checkout;      /* `cwd` is ".", the root of a git checkout on a manager */
-	bool ships;         /* ship relative bind sources even if their directory is absolute */
+	bool ships;         /* ship all relative bind sources even if their directory is absolute */
 	enum compose_builds builds;
 	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
@@ -44,6 +44,12 @@ struct compose_input {
 	 */
 	enum relative_state (*locate)(const char *stack, const struct relative_mount *m,
 				      void *data);
+	/*
+	 * Returns whether to ship a relative source that tasks only read, or that seems to be a
+	 * configuration file (`written`), although `ships` is false. It may be NULL.
+	 */
+	bool (*selects)(const char *stack, const struct relative_mount *m, bool written,
+			void *data);
 	void *data;
 };
 
@@ -93,6 +99,7 @@ struct compose_project {
 	MAP_OF(struct compose_used_file) used_files; /* by compose_file_key() */
 	MAP_OF(unsigned) used_variables;
 	struct strmap shipped; /* the digests by compose_file_key() */
+	struct strs inactive;  /* the keys of the services whose profiles are not active */
 };
 
 /* Loads a project. `in` must outlive it. Call compose_project_done() even after a failure. */

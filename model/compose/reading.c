@@ -17,6 +17,7 @@
 
 struct source_files {
 	const struct compose_source *source;
+	const struct compose_project *project;
 	const char *cwd;
 	struct strmap names; /* the source's name for each compose_file_key() */
 	struct strs missing; /* of a checkout */
@@ -184,6 +185,19 @@ static enum relative_state source_locate(const char *stack, const struct relativ
 	return state_find(value_find(files, &files->source->states, m->host_path));
 }
 
+/* Selects a source whose digest the request has, or a file that has no other use. */
+static bool source_selects(const char *stack, const struct relative_mount *m, bool written,
+			   void *data)
+{
+	const struct source_files *files = data;
+
+	LIST_EACH (name, &files->names)
+		if (clean_path_below(m->host_path, name->key) &&
+		    !MAP_GET(&files->project->used_files, name->key))
+			return true;
+	return value_find(files, &files->source->shipped, m->host_path) != NULL;
+}
+
 /* Collects the request's files that belong to a source. */
 static int members_find(const struct source_files *files, const char *key, struct strmap *ret,
 			struct err *e)
@@ -289,6 +303,7 @@ static void specs_move(struct compose_reading *r, struct stack *s)
 static int project_load(struct source_files *files, const struct compose_input *in,
 			struct compose_project *p, struct err *e)
 {
+	files->project = p;
 	if (source_index(files, e) < 0)
 		return e->code;
 	if (in->checkout)
@@ -320,6 +335,7 @@ int compose_reading_write(const char *name, const struct compose_source *source,
 					 .read = source_read,
 					 .ship = source_ship,
 					 .locate = source_locate,
+					 .selects = source_selects,
 					 .ships = source->ship_files,
 					 .data = &files};
 	CLEANUP(compose_project_done) struct compose_project p = {0};
@@ -346,6 +362,7 @@ int compose_reading_write(const char *name, const struct compose_source *source,
 		*LIST_ADD(&r.warnings) = message_split(&files, text);
 	if (!r.errors.n && !r.missing.n && !r.unpacked.n) {
 		compose_source_make(&p, &stack, directory, SOURCE_WITHOUT_SECRETS, &r.source);
+		r.origin = compose_origin_new(&p, &stack, directory);
 		stack_positions(&p, &stack, &r);
 		LIST_EACH (at, &r.positions)
 			str_set(&at->file, source_name(&files, at->file));

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "base/fs/below.h"
 #include "base/limits/relative.h"
 #include "base/str.h"
 #include "model/compose/ship.h"
@@ -60,15 +61,66 @@ static bool is_written(const struct stack *s, const struct relative_mount *r)
 	return false;
 }
 
+/* Returns whether a file's name is typical of settings or code, which tasks rarely write. */
+static bool path_names_configuration(const char *path)
+{
+	static const char *const extensions[] = {
+		".cfg", ".cnf",      ".conf", ".css",        ".hcl", ".html",
+		".ini", ".js",       ".lua",  ".properties", ".py",  ".sh",
+		".sql", ".template", ".toml", ".yaml",       ".yml", NULL};
+	const char *name = path_last_name(path), *dot = strrchr(name, '.');
+
+	return (dot && str_is_one_of(dot, extensions)) || strcmp(name, "Caddyfile") == 0;
+}
+
+/* Returns whether a mount has the option rw, or `read_only: false`. */
+static bool mount_asks_to_write(const struct compose_node *n)
+{
+	auto_free char *options = NULL;
+
+	if (n->type != COMPOSE_TEXT)
+		return compose_get(n, "read_only") != NULL;
+	options = xasprintf(",%s,", str_or_empty(strrchr(n->text, ':')) + 1);
+	return strstr(options, ",rw,") != NULL;
+}
+
+/* Returns whether a written source is a configuration file whose mounts merely lack `:ro`. */
+static bool is_configuration(const struct stack *s, const struct relative_mount *r)
+{
+	bool named = false;
+
+	for (size_t i = 0; i < s->pending.n; i++) {
+		const struct relative_mount *other = &s->relative.all.v[i];
+
+		if (!other->writable || !clean_path_below(other->path, r->path))
+			continue;
+		if (!str_same(other->path, r->path) || mount_asks_to_write(s->pending.v[i].node))
+			return false;
+		named |= path_names_configuration(r->path) ||
+			 path_names_configuration(other->target);
+	}
+	return named;
+}
+
+/* Returns whether a source with an absolute directory is shipped without a request for all. */
+static bool is_selected(const struct compose_project *p, const struct stack *s,
+			const struct mount *m, const struct relative_mount *r, bool written)
+{
+	return r->host_path && !p->in->ships && p->in->selects && !strstr(r->path, "{{") &&
+	       !compose_mount_propagates(m) && (!written || is_configuration(s, r)) &&
+	       p->in->selects(s->name, r, written, p->in->data);
+}
+
 static void pending_resolve(struct compose_project *p, const struct stack *s,
 			    const struct stack_pending *at, struct relative_mount *r)
 {
 	struct mount *m = pending_mount(s, at);
-	const bool written = is_written(s, r);
+	const bool written = is_written(s, r), selected = is_selected(p, s, m, r, written);
 
-	if (written && r->host_path && p->in->locate)
+	if (written && !selected && r->host_path && p->in->locate)
 		r->state = p->in->locate(s->name, r, p->in->data);
-	if (r->state == RELATIVE_UNKNOWN && p->in->ship && (p->in->ships || !r->host_path))
+	if (r->state == RELATIVE_UNKNOWN && p->in->ship &&
+	    (selected || p->in->ships || !r->host_path))
 		r->state = stack_mount_ship(p, s, at->node, written, m) ? RELATIVE_SHIPPED
 									: RELATIVE_MISSING;
 	else if (!r->host_path)

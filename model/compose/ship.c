@@ -13,6 +13,11 @@ bool compose_source_is_relative(const char *text)
 	return *text != '/' && !(*text == '~' && (!text[1] || text[1] == '/'));
 }
 
+bool compose_mount_propagates(const struct mount *m)
+{
+	return m->bind && m->bind->propagation && !str_has_suffix(m->bind->propagation, "private");
+}
+
 /* Warns about the files of secrets in a source. Secrets are read before the services. */
 static void secrets_warn(struct compose_project *p, const struct compose_node *n, const char *key,
 			 const char *text)
@@ -51,7 +56,7 @@ bool stack_mount_ship(struct compose_project *p, const struct stack *s,
 	auto_free char *key = compose_file_key(p->in->cwd, path);
 	struct err e = ERR_INIT;
 
-	if (m->bind && m->bind->propagation && !str_has_suffix(m->bind->propagation, "private")) {
+	if (compose_mount_propagates(m)) {
 		compose_problem(
 			p, n,
 			"cannot ship %.150s: the propagation %.20s needs a path of the node; "

@@ -7,6 +7,8 @@
 
 /* Returns whether the source of a bind mount, as the file has it, is a relative path. */
 bool compose_source_is_relative(const char *text);
+/* Returns whether a bind mount has a propagation that only a path of the node can have. */
+bool compose_mount_propagates(const struct mount *m);
 /*
  * Turns the bind mount `m`, whose source is still the relative text of `n`, into an image mount.
  * With `may_lack`, a missing or empty source is no problem: it returns false and leaves `m` alone.

@@ -167,6 +167,35 @@ static const char *path_below(const char *directory, const char *path)
 									       : path;
 }
 
+static void file_names_add(const struct compose_project *p, const char *directory, struct strs *ret)
+{
+	STRS_EACH (path, p->in->files) {
+		auto_free char *key = compose_file_key(p->in->cwd, path);
+
+		strs_add(ret, path_below(directory, key));
+	}
+}
+
+struct stack_origin *compose_origin_new(const struct compose_project *p, const struct stack *s,
+					const char *directory)
+{
+	struct stack_origin *o = xcalloc(1, sizeof *o);
+
+	o->directory = directory ? compose_file_key("/", directory) : NULL;
+	file_names_add(p, o->directory, &o->files);
+	STRS_EACH (key, &p->inactive)
+		*LIST_ADD(&o->inactive) = xasprintf("%s_%s", s->name, key);
+	return o;
+}
+
+static bool sources_are_all_shipped(const struct stack *s)
+{
+	LIST_EACH (r, &s->relative.all)
+		if (r->state != RELATIVE_SHIPPED)
+			return false;
+	return true;
+}
+
 void compose_source_make(struct compose_project *p, const struct stack *s, const char *directory,
 			 enum source_secrets secrets, struct compose_source *ret)
 {
@@ -180,11 +209,7 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 			if (f->value.uses & (COMPOSE_USE_PAIRS | COMPOSE_USE_VARIABLES))
 				changed |= uses_spread(&m, &f->value);
 	}
-	STRS_EACH (path, p->in->files) {
-		auto_free char *key = compose_file_key(p->in->cwd, path);
-
-		strs_add(&ret->compose_files, path_below(directory, key));
-	}
+	file_names_add(p, directory, &ret->compose_files);
 	STRS_EACH (profile, p->in->profiles)
 		strs_add(&ret->profiles, profile);
 	LIST_EACH (f, &p->used_files) {
@@ -193,7 +218,7 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 		file_render(&m, &f->value, &content);
 		compose_source_add(ret, path_below(directory, f->key), content.p, content.len);
 	}
-	ret->ship_files = p->in->ships && p->shipped.n;
+	ret->ship_files = p->shipped.n && (p->in->ships || sources_are_all_shipped(s));
 	LIST_EACH (shipped, &p->shipped) {
 		const char *path = str_same(directory, shipped->key)
 					   ? "."

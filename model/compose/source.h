@@ -7,6 +7,7 @@
 #pragma once
 
 #include "model/compose/stack.h"
+#include "model/wire/stack_origin.h"
 
 enum source_secrets { SOURCE_WITH_SECRETS, SOURCE_WITHOUT_SECRETS };
 
@@ -16,3 +17,6 @@ enum source_secrets { SOURCE_WITH_SECRETS, SOURCE_WITHOUT_SECRETS };
  */
 void compose_source_make(struct compose_project *p, const struct stack *s, const char *directory,
 			 enum source_secrets secrets, struct compose_source *ret);
+/* Returns the origin that matches such a source. The caller frees it with table_free(). */
+struct stack_origin *compose_origin_new(const struct compose_project *p, const struct stack *s,
+					const char *directory);

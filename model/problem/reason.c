@@ -37,8 +37,8 @@ static const struct {
 	 "change its quota."},
 	{REASON_IMAGE, "Check the image's name, and the credentials for its registry."},
 	{REASON_MOUNT,
-	 "Create the mount's source on every node that may run the task, correct the mount, or "
-	 "send a relative source with `shoal stack deploy --ship-files`."},
+	 "Create the mount's source on every node that may run the task, or correct the mount. "
+	 "`shoal stack deploy` sends a read-only relative source to the nodes if it has files."},
 	{REASON_CREATE_FAILED,
 	 "The node could not create the container. Correct the setting that the error names."},
 	{REASON_COMMAND,

@@ -387,7 +387,7 @@ static void source_decide(struct settling *x, struct source *s)
 	} else if (r->state == RELATIVE_REMOTE) {
 		REFUSE(x, &s->first,
 		       "cannot mount %s: its files are on the client, and not on a node; to send "
-		       "them, mark the mount as read-only (:ro) and use --ship-files; to start "
+		       "them, mark the mount as read-only (:ro); to start "
 		       "without them, use a named volume; for a directory of the nodes, use its "
 		       "absolute path",
 		       s->shown);

@@ -183,7 +183,10 @@ int follow_update_apply(const struct follow_update *u, struct follow_spec *spec,
 	text_update(&spec->expires, u->expires);
 	spec->interval = u->interval ? *u->interval : spec->interval;
 	spec->build = u->build ? *u->build : spec->build;
-	spec->prune = u->prune ? *u->prune : spec->prune;
+	if (u->prune) {
+		free(spec->prune);
+		spec->prune = xmemdup(u->prune, sizeof *u->prune);
+	}
 	spec->expire_volumes = u->expire_volumes ? *u->expire_volumes
 						 : spec->expire_volumes && follow_lifetime(spec);
 	return 0;

@@ -11,7 +11,7 @@ static const struct field follow_spec_fields[] = {
 	FIELD_I64(T, 4, interval, "Interval", FIELD_OMIT),
 	FIELD_STR(T, 5, credential, "Credential", FIELD_OMIT),
 	FIELD_BOOL(T, 6, build, "Build", FIELD_OMIT),
-	FIELD_BOOL(T, 7, prune, "Prune", FIELD_OMIT),
+	FIELD_OPT_BOOL(T, 7, prune, "Prune", FIELD_OMIT),
 	FIELD_STRMAP(T, 8, variables, "Variables", FIELD_OMIT),
 	FIELD_STRMAP(T, 9, secret_variables, "SecretVariables", FIELD_OMIT),
 	FIELD_STRMAP(T, 10, logins, "RegistryLogins", FIELD_OMIT),

@@ -22,7 +22,8 @@ struct follow_spec {
 	char *file;       /* relative to the repository's root; NULL for the usual names */
 	int64_t interval; /* between polls, in ns */
 	char *credential; /* the name of a secret, or NULL */
-	bool build, prune;
+	bool build;
+	bool *prune; /* NULL removes only the services that a commit drops */
 	/* These need FEATURE_FOLLOW_SETUP. */
 	struct strmap variables;
 	struct strmap secret_variables; /* the name of each one's secret */

@@ -8,6 +8,7 @@
 
 #include "base/text/utf8.h"
 #include "model/swarm/service.h"
+#include "model/wire/stack_origin.h"
 
 static const struct field compose_binary_fields[] = {
 	FIELD_BYTES(struct compose_binary, 0, data, "Data", 0)};
@@ -127,6 +128,7 @@ static const struct field compose_reading_fields[] = {
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
 	FIELD_LIST(T, 0, unpacked, "Unpacked", FIELD_OMIT, compose_unpacked),
 	FIELD_LIST(T, 0, relative.all, "RelativeMounts", FIELD_OMIT, relative_mount),
+	FIELD_PTR(T, 0, origin, "Origin", FIELD_OMIT, stack_origin),
 	FIELD_STRS(T, 0, missing, "Missing", FIELD_OMIT),
 	FIELD_LIST(T, 0, builds, "Builds", FIELD_OMIT, compose_build),
 	FIELD_STRS(T, 0, built_images, "BuiltImages", FIELD_OMIT),

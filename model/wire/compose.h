@@ -130,6 +130,7 @@ struct compose_reading {
 	struct compose_source source; /* the parts that are used, without secret values */
 	LIST_OF(struct compose_unpacked) unpacked; /* if there are any, there are no specs */
 	struct relative_mounts relative;
+	struct stack_origin *origin;
 
 	/* These are only for a checkout. */
 	struct strs missing; /* files that the reader needs; if there are any, ignore the rest */

@@ -3,6 +3,7 @@
  */
 #include "model/wire/plan.h"
 
+#include "model/wire/stack_origin.h"
 #include "model/swarm/service.h"
 
 const char *const plan_action_names[PLAN_REMOVE + 1] = {"stay", "create", "replace", "remove"};
@@ -27,6 +28,7 @@ static const struct field plan_request_fields[] = {
 	FIELD_LIST(T, 0, secret_contents, "SecretContents", FIELD_OMIT, plan_content),
 	FIELD_LIST(T, 0, config_contents, "ConfigContents", FIELD_OMIT, plan_content),
 	FIELD_STRS(T, 0, remove, "Remove", FIELD_OMIT),
+	FIELD_PTR(T, 0, origin, "Origin", FIELD_OMIT, stack_origin),
 };
 #undef T
 TABLE_DEFINE(plan_request, plan_request_fields);

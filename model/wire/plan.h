@@ -26,7 +26,8 @@ struct plan_request {
 	struct strs configs;
 	LIST_OF(struct plan_content) secret_contents; /* rotated if they exist and differ */
 	LIST_OF(struct plan_content) config_contents;
-	struct strs remove; /* services to remove */
+	struct strs remove;          /* services to remove */
+	struct stack_origin *origin; /* also removes the services that these files have dropped */
 	struct relative_mounts relative;
 };
 extern const struct table plan_request_table;

@@ -5,6 +5,7 @@
 
 #include "model/swarm/service.h"
 #include "model/swarm/stack_follow.h"
+#include "model/wire/stack_origin.h"
 
 const char *const stack_action_names[] = {"none", "create", "update", "rotate", "remove"};
 
@@ -30,6 +31,7 @@ static const struct field stack_request_fields[] = {
 	FIELD_BOOL(T, 25, expire_volumes, NULL, 0),
 	FIELD_U64(T, 26, expired, NULL, 0),
 	FIELD_STRS(T, 27, local_services, NULL, 0),
+	FIELD_PTR(T, 40, origin, NULL, 0, stack_origin),
 };
 #undef T
 TABLE_DEFINE(stack_request, stack_request_fields, TABLE_REST(stack_request));

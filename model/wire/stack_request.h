@@ -29,6 +29,7 @@ struct stack_request {
 	struct strs built_images;               /* references whose earlier digest is not kept */
 	struct strs local_services;             /* they write to a directory of the caller's node */
 	bool prune, rollback_on_failure;
+	struct stack_origin *origin; /* removes the services that these files have dropped */
 	int64_t *expires; /* the lifetime from now in ns; 0 ends an expiry, and NULL keeps it */
 	bool expire_volumes;
 	uint32_t tags; /* enum stack_tags; only the leader sets it */

@@ -150,7 +150,7 @@ static int result_check(struct commit_deploy *d, const struct stack_result *resu
 	return result->errors.n ? result->errors.v[0].code : 0;
 }
 
-/* A commit has no other output in which a user would see what --prune removes. */
+/* A commit has no other output in which a user would see which services it removes. */
 static void removals_warn(struct stack_change *c, const struct stack_result *result)
 {
 	auto_buf names = BUF_INIT(SIZE_MAX);
@@ -165,7 +165,7 @@ static void removals_warn(struct stack_change *c, const struct stack_result *res
 	}
 	if (names.len)
 		LIST_ADD(&c->reading.warnings)->message =
-			xasprintf("--prune removes the services that the files or their active "
+			xasprintf("the commit removes the services that the files or their active "
 				  "profiles no longer have: %s%s",
 				  buf_text(&names), more ? " and others" : "");
 }
@@ -497,6 +497,7 @@ struct commit_deploy *commit_deploy_start(const struct commit_order *order, comm
 	/* A tag that has moved is no part of the commit, so it is not resolved again. */
 	d->change = (struct stack_change){
 		.engine = order->engine,
+		.removes_dropped = order->spec && !order->spec->prune,
 		.token = token ? (const struct access_token *)object_ref(token) : NULL,
 		.resolve = STACK_RESOLVE_CHANGED,
 		.resolved = images_resolved};

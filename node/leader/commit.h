@@ -24,7 +24,7 @@ struct commit_order {
 	const char *commit;      /* its full ID */
 	const char *file;        /* the Compose file's path in the repository; NULL for the usual */
 	bool build;
-	const struct follow_spec *spec; /* has the variables and logins; may be NULL */
+	const struct follow_spec *spec; /* has the variables, logins and `prune`; may be NULL */
 	const char *branch_name;        /* also of the default branch; NULL if it is unknown */
 	const struct caller *caller;    /* whose rights apply */
 	/*

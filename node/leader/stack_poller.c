@@ -464,7 +464,7 @@ static void branch_start(struct branch *b)
 		int64_t lifetime = branch_lifetime(b);
 		const struct stack_request request = {
 			.name = f->o.id,
-			.prune = f->spec.prune,
+			.prune = f->spec.prune && *f->spec.prune,
 			.expires = lifetime ? &lifetime : NULL,
 			.expire_volumes = lifetime && f->spec.expire_volumes,
 			.commit = &(struct stack_commit){.id = b->commit, .secrets = b->secrets},

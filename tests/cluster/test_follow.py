@@ -52,17 +52,25 @@ def test_each_new_commit_is_deployed_and_shown(shop):
     assert not shop.problems()
 
 
-def test_the_branch_and_file_are_chosen_and_services_are_pruned_on_request(shop):
+def test_the_branch_and_file_are_chosen_and_dropped_services_are_removed(shop):
     def push(*services):
         shop.repository.commit({"ops/live.yaml": compose("live", *services)["compose.yaml"]}, branch="live")
 
+    def services():
+        return [name.removeprefix(f"{shop.name}_")
+                for name in shop.shoal("stack", "services", "--format={{.Name}}", shop.name).split()]
+
+    push("old", "kept")
+    shop.follow(NEVER, "--branch=live", "--file=ops/live.yaml", "--prune=false")
     push("old")
-    shop.follow(NEVER, "--branch=live", "--file=ops/live.yaml")
-    push()
     shop.shoal("stack", "poll", shop.name)
-    assert shop.value() == shop.value("old") == "live"
+    assert services() == ["kept", "old", "web"]
+    assert "no longer apply: --prune=false" in shop.follow(NEVER, "--branch=live", "--file=ops/live.yaml")
+    push()
+    assert f"no longer have: {shop.name}_old" in shop.shoal("stack", "poll", shop.name)
+    assert shop.value() == "live" and services() == ["kept", "web"]
     shop.follow(NEVER, "--branch=live", "--file=ops/live.yaml", "--prune")
-    assert shop.shoal("stack", "services", "--format={{.Name}}", shop.name).split() == [f"{shop.name}_web"]
+    assert services() == ["web"]
 
 
 def test_an_unreadable_commit_is_a_problem_and_is_not_tried_again(shop):

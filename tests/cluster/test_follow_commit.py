@@ -341,7 +341,7 @@ def test_the_warnings_of_a_commit_are_shown_and_bounded(swarm, stack):
     assert "shoal.redy.http" in shown and " more; " in shown and len(shown) < LIMIT_COMMIT_WARNINGS + 100
     files = {"compose.yaml": compose({"web": service()})}
     _, pruned = succeeds(stack.push(files, "--prune")).stderr.splitlines()
-    assert pruned.startswith("--prune removes") and pruned.endswith(" and others")
+    assert pruned.startswith("the commit removes") and pruned.endswith(" and others")
     assert succeeds(stack.push({**files, "README": "1"}, "--prune")).stderr == ""
     message = stack.failure({"compose.yaml": compose({"web": {"mem_swappiness": 1}})})
     assert "mem_swappiness" in message.split("Warnings:")[1]

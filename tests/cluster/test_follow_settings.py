@@ -82,7 +82,7 @@ def test_a_commit_does_not_replace_a_writable_bind_with_shipped_files(shop, tmp_
 def test_the_output_names_a_service_that_is_pruned(shop):
     shop.repository.commit({"compose.yaml": json.dumps({"services": {
         "web": service(deploy={"replicas": 0}), "db": service(deploy={"replicas": 0}, profiles=["live"])}})})
-    assert "--prune removes" not in shop.follow(NEVER, "--prune", "--var=COMPOSE_PROFILES=live")
+    assert "the commit removes" not in shop.follow(NEVER, "--prune", "--var=COMPOSE_PROFILES=live")
     assert f"no longer have: {shop.name}_db\n" in update(shop, "--var-rm=COMPOSE_PROFILES")
 
 

@@ -106,7 +106,7 @@ def test_a_renamed_service_starts_on_its_data_after_the_old_task_and_keeps_its_s
 def test_a_service_that_is_renamed_without_prune_waits_for_the_old_one(swarm, stack):
     stack.deploy(db=service("db", STICKY))
     home = stack.node("db")
-    stack.deploy(postgres=service("postgres", STICKY))
+    stack.deploy("--prune=false", postgres=service("postgres", STICKY))
     wait_for("the explanation", lambda: f"shoal service rm {stack.name}_db" in stack.waits("postgres"))
     assert_stays("it does not start", lambda: "start-postgres" not in stack.log(home) + stack.log(other(home)), 2)
     shoal(swarm, "service", "rm", f"{stack.name}_db")

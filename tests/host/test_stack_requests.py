@@ -84,7 +84,7 @@ def test_an_unclear_request_changes_no_stack(stack):
     assert stack.caller.get(stack.path)["Version"] == 1
     assert "ignored: Env" in stack.warnings(one, query="dry-run=True", Env={"A": "1"}, Images={})
     assert f"service {stack.name}_b keeps running" in stack.warnings(one, query="prune=false", DryRun=None)
-    assert stack.warnings(one) == ""
+    assert stack.warnings(one, query="prune=0") == ""
     assert "remove" in [o["Action"] for o in stack.put(one, query="prune")["Objects"]]
 
 

@@ -60,13 +60,59 @@ def test_a_change_replaces_only_the_tasks_that_mount_it(stack):
     assert stack.run("cat /www/link") == "tan" and stack.tasks("other") == other
 
 
-def test_without_the_flag_the_source_is_a_path_of_the_node(stack):
+def kinds(stack):
+    return {mount["Target"]: mount["Type"] for mount in stack.mounts()}
+
+
+def test_read_only_sources_with_files_are_shipped_by_default(stack):
+    mounts = ["./site:/site:ro", "./empty.conf:/empty:ro", "./missing:/missing:ro", "./certs:/certs:ro", "./db:/db",
+              "./site:/shared:ro,rslave", "./{{.Task.Slot}}:/slot:ro"]
+    stack.write({"compose.yaml": compose(web=mounts), "site/a": "1", "empty.conf": "", "certs/.gitkeep": "",
+                 "db/rows": "1"})
+    assert stack.deploy().count("Uploading") == 2
+    assert [target for target, kind in kinds(stack).items() if kind == "image"] == ["/site", "/empty"]
+    before, source = stack.mounts(), stack.admin.get(stack.path)["Source"]
+    assert stack.admin.ask("PUT", f"{stack.path}?resolve-image=never", source)[0] == 200
+    assert stack.mounts() == before and stack.admin.get(stack.path)["Version"] == 1
+    stack.write({"site/a": "2"})
+    assert stack.deploy().count("Uploading") == 1 and stack.mounts() != before
+    (stack.directory / "site/a").unlink()
+    assert "cannot ship ./site: it is empty" in stack.deploy(status=1)
+
+
+def test_a_source_that_cannot_be_shipped_names_the_flag(stack):
+    stack.write({"compose.yaml": compose(web=["./run:/run:ro"]), "run/a": "1"})
+    os.mkfifo(stack.directory / "run/control")
+    output = stack.deploy(status=1)
+    assert "is a socket, FIFO or device" in output and "--ship-files=false" in output
+    stack.deploy("--ship-files=false")
+
+
+def test_a_configuration_file_is_shipped_without_ro_unless_it_seems_to_be_data(stack):
+    files = {name: "1" for name in ("nginx.conf", "site", "own.conf", "acme.json", "data/app.ini", "conf.yml/a")}
+    mounts = ["./nginx.conf:/a", "./site:/b.conf", "./own.conf:/c:z,rw", "./acme.json:/d", "./data:/e",
+              "./data/app.ini:/f", "./conf.yml:/g", "./new.conf:/h"]
+    stack.write({"compose.yaml": compose(web=mounts), **files, "new.conf": ""})
+    assert "./nginx.conf is shipped read-only" in stack.deploy()
+    assert [target for target, kind in kinds(stack).items() if kind == "image"] == ["/a", "/b.conf"]
+    stack.deploy("--ship-files=false")
+    assert "Uploading" not in stack.deploy() and set(kinds(stack).values()) == {"bind"}, "tasks may have written there"
+
+
+def test_a_request_with_a_directory_ships_the_files_that_it_has(stack):
+    files = {"compose.yaml": compose(web=["./a:/a:ro", "./compose.yaml:/b:ro"]), "a": "1"}
+    assert stack.admin.ask("PUT", f"{stack.path}?resolve-image=never", {"Files": files, "Directory": "/srv"})[0] == 201
+    assert kinds(stack) == {"/a": "image", "/b": "bind"}
+
+
+def test_the_source_is_a_path_of_the_node_on_request(stack):
     stack.write({"compose.yaml": compose(web=["./site:/www:ro"]), "site/a": "1"})
-    assert "warning" not in stack.deploy()
+    assert "warning" not in stack.deploy("--ship-files=false")
     assert stack.mounts() == [
         {"Type": "bind", "Source": str(stack.directory / "site"), "Target": "/www", "ReadOnly": True}]
     stack.put({"ComposeFiles": ["/srv/c.yaml"], "Files": {"/srv/c.yaml": compose(web=["./a:/a"])}}, 403)  # a bind mount
-    remote = stack.host.caller("admin").remote.run(SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never"))
+    remote = stack.host.caller("admin").remote.run(
+        SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never", "--ship-files=false"))
     assert "can run on a node that lacks ./site" in remote.stderr and "--ship-files" in remote.stderr
 
 
@@ -86,12 +132,12 @@ def test_a_writable_bind_is_shipped_only_if_the_file_marks_it_as_read_only(stack
     assert not plan["Services"][0].get("Changes") and stack.mounts()[0]["ReadOnly"]
 
 
-def test_a_forgotten_flag_causes_a_warning(stack):
+def test_a_host_path_in_place_of_shipped_files_causes_a_warning(stack):
     stack.write({"compose.yaml": compose(web=["./a:/a:ro", "./b:/b:ro"]), "a": "1", "b": "2"})
     stack.deploy("--ship-files")
     stack.write({"compose.yaml": compose(web=[f"{stack.directory}/a:/a:ro", "./b:/b:ro"])})
     assert "warning" not in stack.deploy("--ship-files")
-    warning, = [line for line in stack.deploy().splitlines() if "warning" in line]
+    warning, = [line for line in stack.deploy("--ship-files=false").splitlines() if "warning" in line]
     assert "has shipped files at /b" in warning and "--ship-files" in warning
 
 
@@ -110,9 +156,9 @@ def test_a_file_that_the_user_cannot_read_causes_a_warning(stack, user, path, mo
 def test_a_scoped_token_ships_over_tls_without_a_grant(stack):
     stack.write({"compose.yaml": compose(web=[{"type": "bind", "source": "site", "target": "/a", "read_only": True}]),
                  "site/a": "1"})
-    assert "bind" in stack.shoal(*stack.arguments("grants", "-q"))
-    assert stack.shoal(*stack.arguments("grants", "-q", "--ship-files")) == ""
-    done = stack.caller.remote.run(SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never", "--ship-files"))
+    assert "bind" in stack.shoal(*stack.arguments("grants", "-q", "--ship-files=false"))
+    assert stack.shoal(*stack.arguments("grants", "-q")) == ""
+    done = stack.caller.remote.run(SHOAL, *stack.arguments("deploy", "-d", "--resolve-image=never"))
     assert done.returncode == 0 and "warning" not in done.stderr, done.stderr
     assert stack.mounts()[0]["Type"] == "image"
 

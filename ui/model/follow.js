@@ -24,7 +24,7 @@ export const newDraft = (stack, base) => ({
   /** @type {SecretRow[]} */ variables: Object.entries(base?.Variables ?? {}).map(([name, value]) => ({ name, value })),
   secrets: secretRows(base?.SecretVariables), logins: secretRows(base?.RegistryLogins),
   interval: String(base?.Interval ? base.Interval / 1e9 : INTERVAL_S), expires: base?.Expires ?? "",
-  expireVolumes: Boolean(base?.ExpireVolumes), build: Boolean(base?.Build), prune: Boolean(base?.Prune),
+  expireVolumes: Boolean(base?.ExpireVolumes), build: Boolean(base?.Build), prune: base?.Prune !== false,
   takeOver: false,
   /** @type {{ID: string, Name: string}[]} The new secrets of a failed attempt that could not be removed. */ strays: [],
   /** @type {string[] | undefined} Set once settings were saved that do not work: the secrets of those before them. */
@@ -135,7 +135,9 @@ export async function specOf(draft, create) {
     Credential: draft.credential === TYPED ? typed && await create("git", typed) : draft.credential,
     Variables: Object.fromEntries(filled(draft.variables).map(row => [row.name, row.value ?? ""])),
     SecretVariables: await names("var", draft.secrets), RegistryLogins: await names("login", draft.logins),
-    Interval: Math.round(Number(draft.interval) * 1e9), Build: draft.build, Prune: draft.prune,
+    Interval: Math.round(Number(draft.interval) * 1e9), Build: draft.build,
+    // Without the setting, a commit removes the services that it drops.
+    Prune: draft.prune && draft.base?.Prune !== false ? draft.base?.Prune : draft.prune,
     Expires: draft.expires.trim(), ExpireVolumes: draft.expireVolumes && Boolean(draft.expires.trim()) };
 }
 
@@ -153,7 +155,7 @@ export function updateOf(base, spec, current) {
   for (const [key, value] of Object.entries(spec)) {
     const before = Reflect.get(base, key);
     if (typeof value !== "object") {
-      if ((before || "") !== (value || "")) body[key] = value;
+      if (key === "Prune" ? before !== value : (before || "") !== (value || "")) body[key] = value;
     } else if (changed(before, value).length) {
       body[key] = Object.fromEntries(changed(before, value));
     }

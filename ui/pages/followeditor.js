@@ -148,7 +148,7 @@ function credentialFields(draft, { text, secret, area, select }) {
 const otherFields = (draft, { text, check, changed }) => [
   more("Registry logins, for private images", draft.logins.length > 0,
     rowEditor("registry login", draft.logins, changed, ["registry.example.com", "USER:PASSWORD", "Unchanged"])),
-  more("More settings", draft.prune || draft.build || Boolean(draft.expires),
+  more("More settings", !draft.prune || draft.build || Boolean(draft.expires),
     check("prune", "Remove the services that a commit no longer defines"),
     (may.administer() || draft.base?.Build) && check("build", "Build the images of services that have a build section (only for admins)"),
     h("div.columns", null,

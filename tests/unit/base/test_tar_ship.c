@@ -132,15 +132,15 @@ static void a_name_cannot_be_a_file_and_a_directory(void **state)
 	assert_contains(err_text(&e), "a is both a file and a directory");
 }
 
-static void a_missing_or_empty_source_is_meant_for_data(void **state)
+static void a_missing_source_or_an_empty_directory_is_meant_for_data(void **state)
 {
 	put("data/.gitkeep", "");
 	put("data/logs/.gitignore", "*\n");
-	put("acme.json", "");
+	put("default.conf", "");
 	assert_refused("gone", "named volume");
-	assert_refused("acme.json/below", "named volume");
+	assert_refused("default.conf/below", "named volume");
 	assert_refused("data", "named volume");
-	assert_refused("acme.json", "named volume");
+	assert_accepted("default.conf");
 	put("data/__init__.py", "");
 	assert_accepted("data");
 }
@@ -230,7 +230,7 @@ int main(void)
 		TEST(the_digest_depends_only_on_names_content_modes_and_links),
 		TEST(files_in_memory_give_the_same_archive_as_on_a_disk),
 		TEST(a_name_cannot_be_a_file_and_a_directory),
-		TEST(a_missing_or_empty_source_is_meant_for_data),
+		TEST(a_missing_source_or_an_empty_directory_is_meant_for_data),
 		TEST(links_cannot_lead_outside),
 		TEST(what_an_image_cannot_have_is_refused_by_name),
 		TEST(the_size_and_the_count_are_limited_for_all_sources_together),
