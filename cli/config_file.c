@@ -8,8 +8,7 @@
 
 #include "base/file.h"
 #include "base/limits/daemon.h"
-
-#define UTF8_BOM "\xef\xbb\xbf"
+#include "base/text/encoding.h"
 
 char *config_dir(const struct cli *c)
 {
@@ -29,8 +28,7 @@ int config_json_read(const char *path, json_t **ret, struct err *e)
 	if (rc < 0)
 		return rc == -ENOENT || rc == -ENOTDIR ? 0
 						       : err_code(e, rc, "cannot read %s", path);
-	if (strncmp(buf_text(&text), UTF8_BOM, strlen(UTF8_BOM)) == 0)
-		buf_shift(&text, strlen(UTF8_BOM));
+	encoding_decode(&text);
 	if (strspn(buf_text(&text), " \t\r\n") == text.len)
 		return 0;
 	*ret = json_loadb(text.p, text.len, 0, NULL);

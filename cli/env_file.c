@@ -4,52 +4,96 @@
 #include "cli/env_file.h"
 
 #include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"
-#include "model/compose/interpolate.h"
+#include "base/text/lines.h"
+#include "model/compose/env_file.h"
+
+static int decoded_read(const char *path, struct buf *ret, struct err *e)
+{
+	int rc = file_read_at(AT_FDCWD, path, ret);
+
+	return rc < 0 ? err_code(e, rc, "cannot read %s", path) : encoding_to_utf8(path, ret, e);
+}
+
+static void line_ends_convert(struct buf *text)
+{
+	struct buf out = BUF_SECRET(text->len + 1);
+
+	for (struct text_lines l = TEXT_LINES(buf_text(text), text->len); text_line_next(&l);) {
+		(void)buf_add(&out, l.line, l.n);
+		(void)buf_addc(&out, '\n');
+	}
+	buf_done(text);
+	*text = out;
+}
 
 int text_file_read(const char *path, size_t max, char **ret, struct err *e)
 {
 	auto_buf text = BUF_SECRET(max);
-	size_t n = 0;
+
+	if (!path)
+		return 0;
+	if (decoded_read(path, &text, e) < 0)
+		return e->code;
+	line_ends_convert(&text);
+	*ret = buf_take(&text);
+	return 0;
+}
+
+int value_file_read(const char *path, struct buf *ret, struct err *e)
+{
 	int rc;
 
 	if (!path)
 		return 0;
-	rc = file_read_at(AT_FDCWD, path, &text);
+	rc = strcmp(path, "-") == 0 ? file_read_fd(STDIN_FILENO, ret)
+				    : file_read_at(AT_FDCWD, path, ret);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s", path);
-	if (encoding_to_utf8(path, &text, e) < 0)
+	if (text_value_read(path, ret, e) < 0)
 		return e->code;
-	for (size_t i = 0; i < text.len; i++)
-		if (text.p[i] != '\r' || text.p[i + 1] != '\n')
-			text.p[n++] = (char)(text.p[i] == '\r' ? '\n' : text.p[i]);
-	*ret = xasprintf("%.*s%s", (int)n, buf_text(&text), n && text.p[n - 1] != '\n' ? "\n" : "");
-	return 0;
+	return ret->len ? 0 : err_set(e, -EINVAL, "%s is empty", path);
 }
 
-/* A shell would drop an unknown $NAME, but in a secret it is more likely meant literally. */
-int env_file_read(const char *path, size_t max, struct strmap *ret, struct err *e)
+/* The earlier syntax accepted a variable that only a later line sets, and left it empty. */
+static bool assignment_lacks_variable(const struct compose_assignment *a,
+				      enum compose_syntax syntax, const struct strmap *all)
 {
-	struct compose_assignments all = {0};
-	auto_free char *text = NULL;
-	int rc = text_file_read(path, max, &text, e);
+	STRS_EACH (name, &a->unset)
+		if (syntax == COMPOSE_SYNTAX_CURRENT || !strmap_get(all, name))
+			return true;
+	return false;
+}
 
-	if (rc < 0 || !text)
-		return rc;
-	compose_env_split(text, &all);
-	rc = compose_env_read(path, text, &(struct strmap){0}, NULL, ret, e);
-	LIST_EACH (a, &all)
-		LIST_EACH (need, &a->needs)
-			if (rc == 0 && !strmap_get(ret, need->key))
-				rc = err_set(
-					e, -EINVAL,
-					"%s: the assignment %td has no value, or uses a "
-					"variable that the file does not set; put a value with "
-					"$ in single quotes",
-					path, a - all.v + 1);
-	compose_assignments_done(&all);
-	return rc;
+/* An unknown $NAME is most likely a part of a password, so the error does not quote it. */
+int env_file_read(const char *path, size_t max, enum compose_syntax syntax, struct strmap *ret,
+		  struct err *e)
+{
+	CLEANUP(compose_assignments_done) struct compose_assignments all = {0};
+	auto_buf text = BUF_SECRET(max);
+
+	if (!path)
+		return 0;
+	if (decoded_read(path, &text, e) < 0)
+		return e->code;
+	if (syntax == COMPOSE_SYNTAX_EARLIER)
+		line_ends_convert(&text);
+	if (compose_env_split(path, buf_text(&text), syntax, &all, e) < 0 ||
+	    compose_env_evaluate(path, &all, &(struct strmap){0}, ret, e) < 0)
+		return e->code;
+	LIST_EACH (a, &all) {
+		if (!strmap_get(ret, a->name))
+			return err_set(e, -EINVAL, "%s:%zu: expected NAME=value", path, a->line);
+		if (assignment_lacks_variable(a, syntax, ret))
+			return err_set(e, -EINVAL,
+				       "%s:%zu: the value of %.60s uses a variable that no earlier "
+				       "line sets; put a value with $ in single quotes",
+				       path, a->line, a->name);
+	}
+	return 0;
 }

@@ -13,6 +13,7 @@
 #include "base/parse.h"
 #include "base/text/typo.h"
 #include "cli/text.h"
+#include "model/value/lifetime.h"
 
 /* Formats a flag's name for messages: "-n, --last" or "--replicas". */
 static void flag_title(const struct flag *d, char *ret, size_t n)
@@ -62,7 +63,7 @@ static const char *type_hint(enum flag_type type)
 	case FLAG_UINT:
 		return "it must be a non-negative integer";
 	case FLAG_DURATION:
-		return "it must be a duration like 10s, 500ms or 1m30s";
+		return "it must be a duration: " DURATION_SYNTAX;
 	case FLAG_FILTER:
 		return "it must be of the form NAME=VALUE";
 	case FLAG_BYTES:
@@ -102,7 +103,7 @@ static int value_take(const struct flag *d, const char *text, struct flag_value 
 		rc = value_real(text, &v->real);
 		break;
 	case FLAG_DURATION:
-		rc = duration_parse(text, &v->number);
+		rc = duration_parse_with_days(text, &v->number);
 		break;
 	case FLAG_BYTES:
 		rc = size_parse(text, SIZE_DECIMAL, &v->number);

@@ -4,10 +4,13 @@
 #include "cli/prompt.h"
 
 #include <signal.h>
+#include <string.h>
 #include <termios.h>
 #include <unistd.h>
 
 #include "base/limits/daemon.h"
+#include "base/text/encoding.h"
+#include "base/text/lines.h"
 
 static struct termios before_prompt;
 
@@ -24,10 +27,8 @@ char *prompt_read(bool whole)
 
 	while (read(STDIN_FILENO, &c, 1) == 1 && (whole || c != '\n'))
 		(void)buf_addc(&line, c);
-	if (line.len && line.p[line.len - 1] == '\n')
-		buf_cut(&line, line.len - 1);
-	if (line.len && line.p[line.len - 1] == '\r')
-		buf_cut(&line, line.len - 1);
+	encoding_decode(&line);
+	buf_cut(&line, text_length_without_end(buf_text(&line), line.len));
 	return buf_take(&line);
 }
 
@@ -49,4 +50,14 @@ char *prompt_hidden(struct cli *c, const char *prompt)
 	(void)tcsetattr(STDIN_FILENO, TCSANOW, &before_prompt);
 	(void)sigaction(SIGINT, &before, NULL);
 	return ret;
+}
+
+int prompt_value(struct cli *c, const char *prompt, struct buf *ret, struct err *e)
+{
+	char *line = prompt && isatty(STDIN_FILENO) ? prompt_hidden(c, prompt) : prompt_read(false);
+
+	*ret = BUF_SECRET(strlen(line) + 1);
+	(void)buf_adds(ret, line);
+	mem_burn(line, strlen(line));
+	return text_value_read("standard input", ret, e);
 }

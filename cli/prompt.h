@@ -11,3 +11,8 @@
 char *prompt_read(bool whole);
 /* Prints `question` and reads a line from the terminal with echo turned off. */
 char *prompt_hidden(struct cli *c, const char *prompt);
+/*
+ * Reads the visible text of one line, such as a key, into the zeroed `ret`. A terminal shows
+ * `prompt`, unless that is NULL.
+ */
+int prompt_value(struct cli *c, const char *prompt, struct buf *ret, struct err *e);

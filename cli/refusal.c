@@ -30,6 +30,7 @@ static const struct {
 	[REFUSAL_LOGS_UNSURE] = {ERROR_CODE_LOGS_UNSURE,
 				 {"; a node that is not available may have its logs"},
 				 true},
+	[REFUSAL_WRONG_PASSWORD] = {ERROR_CODE_WRONG_PASSWORD, {"the password is wrong"}, false},
 	[REFUSAL_NO_GOOD_VERSION] = {NULL, {"unrecognized rollback option good"}, false},
 	[REFUSAL_NO_DRY_RUN] = {NULL, {"unknown query parameter \"dry-run\""}, false},
 	[REFUSAL_NO_IMAGE] = {NULL, {"image"}, true},

@@ -24,6 +24,7 @@ enum refusal {
 	REFUSAL_UNAUTHENTICATED,
 	REFUSAL_COMPOSE_READER,
 	REFUSAL_LOGS_UNSURE,
+	REFUSAL_WRONG_PASSWORD,
 	/* Only dockerd and earlier releases respond with these. */
 	REFUSAL_NO_GOOD_VERSION,
 	REFUSAL_NO_DRY_RUN,

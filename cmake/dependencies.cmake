@@ -35,6 +35,8 @@ pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(LZMA REQUIRED IMPORTED_TARGET liblzma)
 find_package(BZip2 REQUIRED) # Debian 12 has no pkg-config file for it
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
+# Only a few of its functions are used, and the shared library would slow down every start.
+find_library(UNISTRING_ARCHIVE libunistring.a REQUIRED)
 if(SHOAL_TESTS)
 	pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 	pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)

@@ -33,7 +33,7 @@ shoal_static_program(shoal-compose shoal_model shoal_container)
 if(SHOAL_SANITIZE)
 	target_compile_definitions(shoal-compose PRIVATE SHOAL_SANITIZED)
 else()
-	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a)
+	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a ${UNISTRING_ARCHIVE})
 endif()
 
 # Containers see this as /sbin/docker-init. It is static because it must run in any image.
@@ -63,7 +63,7 @@ else()
 		add_dependencies(shoal-unpack ${lib})
 	endforeach()
 	target_link_libraries(shoal-unpack PRIVATE PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::LZMA
-		BZip2::BZip2 PkgConfig::ZLIB PkgConfig::SECCOMP)
+		BZip2::BZip2 PkgConfig::ZLIB PkgConfig::SECCOMP ${UNISTRING_ARCHIVE})
 endif()
 
 file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)

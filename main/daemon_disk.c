@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/parse.h"
+#include "model/value/lifetime.h"
 #include "model/wire/share.h"
 
 /* Raises the default high threshold to 100%, so that tests do not depend on the host's disk. */
@@ -15,8 +16,11 @@
 
 static int age_read(const char *flag, const char *text, int64_t *ret_ns, struct err *e)
 {
-	if (text && (duration_parse(text, ret_ns) < 0 || *ret_ns < 0 || *ret_ns > NS_SPAN_MAX))
-		return err_set(e, -EINVAL, "%s takes a duration such as 2m or 168h, not \"%.64s\"",
+	if (text &&
+	    (duration_parse_with_days(text, ret_ns) < 0 || *ret_ns < 0 || *ret_ns > NS_SPAN_MAX))
+		return err_set(e, -EINVAL,
+			       "%s takes a duration such as 2m or 168h, not \"%.64s\"; "
+			       "write " DURATION_SYNTAX,
 			       flag, text);
 	return 0;
 }

@@ -192,7 +192,7 @@ static int pem_read(const char *flag, const char *path, struct buf *ret, struct 
 		return err_set(e, rc, "%s %s is larger than %u bytes", flag, path, LIMIT_PEM);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s %s", flag, path);
-	(void)encoding_to_utf8(path, ret, NULL); /* text around the PEM blocks need not be UTF-8 */
+	encoding_decode(ret); /* text around the PEM blocks need not be UTF-8 */
 	if (!strstr(buf_text(ret), "-----BEGIN "))
 		return err_set(e, -EINVAL, "%s %s is %s", flag, path,
 			       ret->len ? "not in PEM format; convert it with openssl" : "empty");

@@ -16,6 +16,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/volume.h"
 #include "base/str.h"
+#include "base/text/encoding.h"
 #include "model/value/volume_driver.h"
 
 /* ---- Scanning ---- */
@@ -127,6 +128,7 @@ static int plugin_address_read(const char *path, char **ret, struct err *e)
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s", path);
+	encoding_decode(&text);
 	if (str_has_suffix(path, ".spec")) {
 		const char *url = buf_text(&text) + strspn(buf_text(&text), " \t\r\n");
 

@@ -11,6 +11,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "model/wire/error_code.h"
 
 static unsigned open_requests[2]; /* of others, and of admins */
 
@@ -115,6 +116,8 @@ static void command_done(void *arg, int status, struct buf *output, const struct
 		failure_explain(b, e, &b->r->err);
 	else if (status == -EUCLEAN)
 		failure_explain(b, e, &b->unreadable);
+	if (status == -EKEYREJECTED && b->r->err.code && b->r->role == ACCESS_ADMIN)
+		api_error_code(b->r, ERROR_CODE_WRONG_PASSWORD);
 	if (b->unreadable.code)
 		str_set(&b->report.unreadable, err_text(&b->unreadable));
 	step_end(b);

@@ -378,7 +378,7 @@ void stack_request_fill(struct stack_change *c, const struct store *store)
 	LIST_MOVE(&content->awaited, &from->awaited);
 	LIST_MOVE(&c->request.one_shots, &from->one_shots);
 	LIST_MOVE(&c->request.external_networks, &from->external_networks);
-	if (json_write(&compose_source_table, &from->source, &source) == 0)
+	if (compose_source_store(&from->source, &source) == 0)
 		content->source = (struct bytes){xmemdup(source.p, source.len), source.len};
 	if (c->removes_dropped &&
 	    control_feature_check(store, FEATURE_DATA_DEFAULTS, "", NULL) == 0)

@@ -211,8 +211,7 @@ static bool source_load(const struct api_req *r, const struct stack_version *v,
 	struct err e = ERR_INIT;
 
 	return v && v->content.source.n && (r->role == ACCESS_ADMIN || r->role == ACCESS_DEPLOY) &&
-	       json_read(&compose_source_table, (const char *)v->content.source.p,
-			 v->content.source.n, ret, &e) == 0;
+	       compose_source_load(&v->content.source, ret, &e) == 0;
 }
 
 static int object_view_order(const void *a, const void *b)

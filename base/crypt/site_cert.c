@@ -13,6 +13,7 @@
 #include "base/crypt/secret_buf.h"
 #include "base/crypt/x509_ca.h"
 #include "base/limits/swarm/acme.h"
+#include "base/text/encoding.h"
 
 #define SITE_SKEW_NS (300 * NS_PER_SEC)
 #define SITE_SECURITY_BITS 112 /* OpenSSL's level 2, below which HAProxy refuses a chain */
@@ -63,13 +64,14 @@ static const char *site_chain_flaw(const struct certs *chain, size_t i)
 	return NULL;
 }
 
-/* Copies PEM text, and adds the line breaks that are missing where files were joined. */
-static struct buf site_pem_separate(const char *text, size_t n)
+/* Decodes PEM text, and adds the line breaks that are missing where files were joined. */
+static struct buf site_pem_separate(const void *file, size_t file_len, bool *ret_joined)
 {
 	static const char joint[] = "----------BEGIN ";
 	const size_t dashes = strlen("-----");
-	struct buf ret = secret_buf_make(n + n / dashes);
-	const char *end = text + n;
+	auto_buf decoded = encoding_decoded(file, file_len);
+	struct buf ret = secret_buf_make(decoded.len + decoded.len / dashes);
+	const char *text = buf_text(&decoded), *end = text + decoded.len;
 
 	for (const char *at; (at = memmem(text, (size_t)(end - text), joint, strlen(joint)));
 	     text = at + dashes) {
@@ -77,6 +79,8 @@ static struct buf site_pem_separate(const char *text, size_t n)
 		buf_addc(&ret, '\n');
 	}
 	buf_add(&ret, text, (size_t)(end - text));
+	if (ret_joined)
+		*ret_joined = ret.len != decoded.len;
 	return ret;
 }
 
@@ -116,16 +120,21 @@ static bool site_chain_sort(struct certs *chain, const struct pkey *k)
 int site_cert_read(const void *chain, size_t chain_len, const void *key, size_t key_len,
 		   struct site_cert *ret, struct err *e)
 {
-	CLEANUP(secret_buf_done) struct buf chain_pem = site_pem_separate(chain, chain_len);
-	CLEANUP(secret_buf_done) struct buf key_pem = site_pem_separate(key, key_len);
+	bool repaired;
+	CLEANUP(secret_buf_done)
+	struct buf chain_pem = site_pem_separate(chain, chain_len, &repaired);
+	CLEANUP(secret_buf_done) struct buf key_pem = site_pem_separate(key, key_len, NULL);
 	auto_certs all = {0};
 	auto_pkey *k = NULL;
-	bool repaired;
 
+	if (!strstr(buf_text(&chain_pem), "-----BEGIN "))
+		return err_set(e, -EINVAL,
+			       "it is not in PEM format; convert a .pfx or .p12 file with `openssl "
+			       "pkcs12 -nodes`, and a DER file with `openssl x509 -inform der`");
 	if (certs_read(chain_pem.p, chain_pem.len, &all, e) < 0 ||
 	    pkey_read_ca(key_pem.p, key_pem.len, &k, e) < 0)
 		return -EINVAL;
-	repaired = site_chain_sort(&all, k) || chain_pem.len != chain_len;
+	repaired |= site_chain_sort(&all, k);
 	if (cert_match(all.v[0], k, e) < 0)
 		return err_set(e, -EINVAL, "no certificate matches the private key");
 	for (size_t i = 0; i < all.n; i++) {

@@ -11,6 +11,7 @@
 
 #include "base/limits/path_pattern.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/text/utf8.h"
 
 #define STEPS_MAX(bytes) ((bytes)*2 + 1)
@@ -318,21 +319,8 @@ bool path_name_matches(const char *pattern, const char *name)
 /* Returns a copy of `n` bytes without the white space at both ends, as Unicode defines it. */
 static char *trimmed(const char *text, size_t n)
 {
-	auto_free char *copy = xstrndup(text, n);
-	const char *first = NULL, *end = NULL;
-
-	for (const char *at = copy; *at;) {
-		const char *start = at;
-		uint32_t c = char_take(&at);
-
-		if (c == ' ' || (c >= '\t' && c <= '\r') || c == 0x85 || c == 0xa0 || c == 0x1680 ||
-		    (c >= 0x2000 && c <= 0x200a) || c == 0x2028 || c == 0x2029 || c == 0x202f ||
-		    c == 0x205f || c == 0x3000)
-			continue;
-		first = first ? first : start;
-		end = at;
-	}
-	return first ? xstrndup(first, (size_t)(end - first)) : xstrdup("");
+	text_trim(&text, &n);
+	return xstrndup(text, n);
 }
 
 static int rule_init(struct rule *r, const char *pattern, struct err *e)
@@ -454,16 +442,16 @@ int ignore_file_parse(const char *name, const char *text, size_t n, struct strs 
 		return rc;
 	if (rc < 0 && e)
 		*e = ERR_INIT;
-	const char *line_end = strchr(at, '\n') ? "\n" : "\r";
-	for (size_t line = 1; *at; line++) {
-		size_t len = strcspn(at, line_end);
+	struct text_lines l;
 
-		rc = ignore_line_parse(at, len, &patterns, e);
+	if (text_lines_docker(name, at, file.len, &l, e) < 0)
+		return -EINVAL;
+	while (text_line_next(&l)) {
+		rc = ignore_line_parse(l.line, l.n, &patterns, e);
 		if (rc < 0) {
-			(void)err_wrap(e, "%s:%zu", name, line);
+			(void)err_wrap(e, "%s:%zu", name, l.number);
 			return rc;
 		}
-		at += len + (at[len] != '\0');
 	}
 	*ret = patterns;
 	patterns = (struct strs){0};

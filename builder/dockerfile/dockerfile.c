@@ -7,6 +7,7 @@
 
 #include "base/limits/build/language.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/text/utf8.h"
 #include "builder/dockerfile/reader.h"
 
@@ -16,18 +17,24 @@ static const char *const directive_names[DIRECTIVE_COUNT] = {
 	[DIRECTIVE_CHECK] = "check",
 };
 
-/* Converts CRLF to LF, and also CR if the file has no LF at all. This includes heredocs. */
-static void line_endings_convert(struct buf *text)
+/* Converts CRLF to LF. This includes heredocs. */
+static int line_endings_convert(struct buf *text, struct err *e)
 {
-	bool only_cr = !memchr(text->p, '\n', text->len);
+	struct text_lines l;
 	size_t n = 0;
 
-	for (size_t i = 0; i < text->len; i++) {
-		while (text->p[i] == '\n' && n > 0 && text->p[n - 1] == '\r')
-			n--;
-		text->p[n++] = (char)(only_cr && text->p[i] == '\r' ? '\n' : text->p[i]);
+	if (text_lines_docker("Dockerfile", text->p, text->len, &l, e) < 0)
+		return -EINVAL;
+	while (text_line_next(&l)) {
+		const bool is_ended = l.rest > l.line + l.n;
+
+		memmove(text->p + n, l.line, l.n);
+		n += l.n;
+		if (is_ended)
+			text->p[n++] = '\n';
 	}
 	buf_cut(text, n);
+	return 0;
 }
 
 /* Returns 1 if the line is a directive, or 0 if it is not, which ends the directives. */
@@ -74,12 +81,13 @@ int dockerfile_open(const char *text, size_t n, struct dockerfile *ret, struct e
 	ret->text = BUF_INIT(n + 1);
 	(void)buf_add(&ret->text, text, n);
 	/* Comments may be in any encoding, so only the instructions are validated, later. */
-	(void)encoding_to_utf8("", &ret->text, NULL);
+	encoding_decode(&ret->text);
 	if (ret->text.len == 0)
 		return err_set(e, -EINVAL, "the Dockerfile cannot be empty");
 	if (memchr(ret->text.p, '\0', ret->text.len))
 		return err_set(e, -EINVAL, "the file contains a NUL byte; save it as UTF-8 text");
-	line_endings_convert(&ret->text);
+	if (line_endings_convert(&ret->text, e) < 0)
+		return -EINVAL;
 	for (const char *line = ret->text.p; line && rc > 0; line = strchr(line, '\n')) {
 		line += number++ > 0;
 		if (number > 1 || strncmp(line, "#!", 2) != 0)

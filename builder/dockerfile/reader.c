@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/limits/build/language.h"
+#include "base/text/lines.h"
 
 #define NO_BREAK_SPACE "\xc2\xa0"
 
@@ -13,13 +14,12 @@
 static const char *line_next(struct instruction_reader *r, size_t *ret_n)
 {
 	const char *line = r->at;
-	size_t n = strcspn(line, "\n");
+	struct text_lines l = TEXT_LINES(line, strcspn(line, "\n"));
 
-	r->at += n + (line[n] == '\n');
+	l.keeps_cr = true;
+	r->at = l.end + (*l.end == '\n');
 	r->line++;
-	while (n > 0 && line[n - 1] == '\r')
-		n--;
-	*ret_n = n;
+	*ret_n = text_line_next(&l) ? l.n : 0;
 	return line;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text/base64.h"
+#include "base/text/lines.h"
 #include "cli/build/display.h"
 #include "cli/text.h"
 
@@ -16,16 +17,20 @@ static int64_t line_of(const json_t *range, const char *end)
 	return json_integer_value(json_object_get(json_object_get(range, end), "line"));
 }
 
-static void lines_print(FILE *out, char *text, int64_t first, int64_t last)
+static void lines_print(FILE *out, const char *text, int64_t first, int64_t last)
 {
-	for (int64_t number = 1; text && number - LINES_AROUND <= last; number++) {
-		char *line = strsep(&text, "\n");
-		auto_free char *plain = NULL;
+	struct text_lines l = TEXT_LINES(str_or_empty(text), strlen(str_or_empty(text)));
 
+	l.keeps_cr = true;
+	for (int64_t number = 1; text && number - LINES_AROUND <= last; number++) {
+		const bool is_line = text_line_next(&l);
+		auto_free char *line = xstrndup(is_line ? l.line : "", is_line ? l.n : 0),
+			       *plain = NULL;
+
+		if (!is_line || l.rest[-1] != '\n') /* the empty rest of the text is shown too */
+			text = NULL;
 		if (number + LINES_AROUND < first)
 			continue;
-		if (*line && line[strlen(line) - 1] == '\r')
-			line[strlen(line) - 1] = '\0';
 		plain = text_plain_lines(line);
 		(void)fprintf(out, "%4" PRId64 " | %s %s\n", number,
 			      number >= first && number <= last ? ">>>" : "   ", plain);

@@ -13,6 +13,8 @@
 #include "base/file.h"
 #include "base/limits/provision.h"
 #include "base/spawn.h"
+#include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/version.h"
 
 #define CHECKSUMS "SHA256SUMS"
@@ -144,20 +146,21 @@ void release_done(struct release *r)
 }
 
 /* Returns whether the output of sha256sum lists the file `name` with this content. */
-static bool checksums_have(char *lines, const char *name, const struct buf *content)
+static bool checksums_have(struct buf *sums, const char *name, const struct buf *content)
 {
 	uint8_t digest[SHA256_LEN];
 	char hex[2 * SHA256_LEN + 1];
-	const char *line;
 
 	crypto_sha256(content->p, content->len, digest);
 	for (size_t i = 0; i < SHA256_LEN; i++)
 		(void)snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-	while ((line = strsep(&lines, "\r\n"))) {
-		if (strncasecmp(line, hex, strlen(hex)) != 0)
-			continue;
-		line += strlen(hex);
-		if (strcmp(line + strspn(line, " *./"), name) == 0)
+	encoding_decode(sums);
+	for (struct text_lines l = TEXT_LINES(buf_text(sums), sums->len); text_line_next(&l);) {
+		auto_free char *line = xstrndup(l.line, l.n);
+		const char *file = line + MIN_OF(strlen(line), strlen(hex));
+
+		if (strncasecmp(line, hex, strlen(hex)) == 0 &&
+		    strcmp(file + strspn(file, " *./"), name) == 0)
 			return true;
 	}
 	return false;
@@ -181,7 +184,7 @@ static int archive_read(const struct release *r, enum release_format format, enu
 	rc = file_read_at(AT_FDCWD, sums_path, &sums);
 	if (rc < 0)
 		return rc == -ENOENT ? 0 : err_code(e, rc, "cannot read %s", sums_path);
-	if (!checksums_have(sums.p, name, ret))
+	if (!checksums_have(&sums, name, ret))
 		return err_set(e, -EBADMSG,
 			       "cannot verify %s: " CHECKSUMS " has another checksum for it, or "
 			       "none; copy both files again",

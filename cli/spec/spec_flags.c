@@ -11,6 +11,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "cli/spec/spec_parse.h"
 
 void spec_opt_i64(int64_t **dst, const struct flags *f, const char *name)
@@ -112,15 +113,19 @@ static int env_line_check(const char *path, const char *line, struct err *e)
 static int spec_env_file(struct strs *env, const char *path, bool inherit, struct err *e)
 {
 	auto_buf b = BUF_INIT(LIMIT_JSON_BODY);
-	char *save = NULL;
 	int rc = file_read_at(AT_FDCWD, path, &b);
 
 	if (rc < 0)
 		return err_code(e, rc, "open %s", path);
 	rc = encoding_to_utf8(path, &b, e);
-	for (char *line = rc == 0 && b.len ? strtok_r(b.p, "\r\n", &save) : NULL; line && rc == 0;
-	     line = strtok_r(NULL, "\r\n", &save)) {
-		line += strspn(line, " \t");
+	for (struct text_lines l = TEXT_LINES(buf_text(&b), b.len);
+	     rc == 0 && text_line_next(&l);) {
+		const char *end = l.line + l.n;
+		auto_free char *line = NULL;
+
+		text_line_trim(&l);
+		line = xstrndup(l.line,
+				l.n ? (size_t)(end - l.line) : 0); /* a value keeps its end */
 		if (!*line || *line == '#')
 			continue;
 		rc = env_line_check(path, line, e);

@@ -36,7 +36,7 @@ static int variables_file_read(const char *path, struct strmap *ret, struct err 
 {
 	CLEANUP(strmap_done) struct strmap own = {0};
 
-	if (env_file_read(path, LIMIT_COMPOSE_FILE, &own, e) < 0)
+	if (env_file_read(path, LIMIT_COMPOSE_FILE, COMPOSE_SYNTAX_CURRENT, &own, e) < 0)
 		return e->code;
 	if (!own.n)
 		return err_set(e, -EINVAL, "%s sets no variable: check it, or omit --var-file",

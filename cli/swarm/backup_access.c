@@ -5,15 +5,16 @@
  */
 #include "cli/swarm/backup_access.h"
 
-#include <ctype.h>
 #include <fcntl.h>
 
+#include "base/crypt/secret_memory.h"
 #include "base/file.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "base/text/encoding.h"
 #include "cli/call.h"
 #include "cli/env_file.h"
+#include "cli/refusal.h"
+#include "model/value/restic_password.h"
 #include "model/wire/backup_api.h"
 
 static int access_file_read(const char *path, struct buf *ret, struct err *e)
@@ -28,16 +29,14 @@ static int access_text_read(const char *path, char **ret, struct err *e)
 	return text_file_read(path, LIMIT_REPOSITORY_ACCESS, ret, e);
 }
 
-static int access_read(const struct flags *f, struct strmap *vars, struct repository_access *a,
-		       struct err *e)
+static int access_read(const struct flags *f, const struct strmap *vars,
+		       struct repository_access *a, struct err *e)
 {
 	static const char *const own[] = {"RESTIC_REPOSITORY", "RESTIC_PASSWORD",
 					  "RESTIC_PASSWORD_FILE", NULL};
 	auto_buf password = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
 	const char *url = flag_text(f, "repository"), *file = flag_text(f, "password-file");
 
-	if (env_file_read(flag_text(f, "env-file"), LIMIT_REPOSITORY_ACCESS, vars, e) < 0)
-		return e->code;
 	a->url = xstrdup(url ? url : strmap_get(vars, own[0]));
 	file = file ? file : strmap_get(vars, own[2]);
 	if (!a->url || (!file && !strmap_get(vars, own[1])))
@@ -57,40 +56,94 @@ static int access_read(const struct flags *f, struct strmap *vars, struct reposi
 	return access_text_read(flag_text(f, "cacert"), &a->ca, e);
 }
 
-int backup_access_send(struct cli *c, const struct flags *f, const char *method,
-		       const struct buf *path, const struct table *t, void *ret, struct err *e)
+struct access_request {
+	const char *method;
+	const struct table *response_table;
+	void *response;
+};
+
+static int access_send(struct cli *c, const struct flags *f, const struct access_request *r,
+		       const struct buf *path, const struct strmap *vars, struct err *e)
 {
 	auto_buf body = BUF_SECRET(8 * LIMIT_REPOSITORY_ACCESS);
 	struct repository_access access = {0};
-	struct strmap vars = {0};
-	int rc = access_read(f, &vars, &access, e);
+	int rc = access_read(f, vars, &access, e);
 
 	if (rc == 0 && json_write(&repository_access_table, &access, &body) < 0)
 		rc = err_set(e, -EMSGSIZE, "the password, variables and keys are too large");
 	if (rc == 0)
-		rc = call_read(c, method, buf_text(path), &body, t, ret, e);
-	strmap_done(&vars);
+		rc = call_read(c, r->method, buf_text(path), &body, r->response_table, r->response,
+			       e);
 	table_done(&repository_access_table, &access);
 	return rc;
 }
 
-/* Returns the text without the white space around it, which restic ignores in a password. */
-static struct bytes password_trim(const struct buf *text)
+/*
+ * Repeats a request that has failed with `e`, with the variables that release 0.4.0 read from the
+ * file. They may open an existing repository, but never create one.
+ */
+static int access_send_earlier(struct cli *c, const struct flags *f, const struct access_request *r,
+			       const struct buf *path, const struct strmap *vars, struct err *e)
 {
-	struct bytes ret = {(uint8_t *)text->p, text->len};
+	const char *file = flag_text(f, "env-file");
+	struct err first = *e, second = ERR_INIT;
+	auto_buf existing = CALL_PATH;
 
-	while (ret.n && isspace(ret.p[ret.n - 1]))
-		ret.n--;
-	for (; ret.n && isspace(*ret.p); ret.n--)
-		ret.p++;
-	return ret;
+	(void)buf_join(&existing, path);
+	if (strcmp(r->method, "PUT") == 0)
+		path_query(&existing, "noCreate", "1");
+	if (access_send(c, f, r, &existing, vars, &second) == 0) {
+		(void)fprintf(
+			c->err,
+			"warning: the repository opens only with the values that release 0.4.0 "
+			"read from %s, which are not those in the file; its password may be "
+			"much shorter, so replace it with `shoal backup password`\n",
+			file);
+		*e = ERR_INIT;
+		return 0;
+	}
+	if (refusal_is(c, &second, REFUSAL_WRONG_PASSWORD) || refusal_is_not_found(c, &second))
+		return e->code;
+	return err_set(e, first.code, "%s\nWith the values that release 0.4.0 read from %s: %s",
+		       err_text(&first), file, err_text(&second));
+}
+
+static bool variables_are_same(const struct strmap *a, const struct strmap *b)
+{
+	LIST_EACH (v, a)
+		if (!str_same(v->value, strmap_get(b, v->key)))
+			return false;
+	return a->n == b->n;
+}
+
+int backup_access_send(struct cli *c, const struct flags *f, const char *method,
+		       const struct buf *path, const struct table *t, void *ret, struct err *e)
+{
+	CLEANUP(strmap_done) struct strmap vars = {0}, earlier = {0};
+	const struct access_request r = {method, t, ret};
+	const char *file = flag_text(f, "env-file");
+	bool is_read =
+		env_file_read(file, LIMIT_REPOSITORY_ACCESS, COMPOSE_SYNTAX_CURRENT, &vars, e) == 0;
+
+	if (is_read && access_send(c, f, &r, path, &vars, e) == 0)
+		return 0;
+	if ((is_read && !refusal_is(c, e, REFUSAL_WRONG_PASSWORD)) ||
+	    env_file_read(file, LIMIT_REPOSITORY_ACCESS, COMPOSE_SYNTAX_EARLIER, &earlier,
+			  &(struct err){0}) < 0 ||
+	    (is_read && variables_are_same(&vars, &earlier)))
+		return e->code;
+	return access_send_earlier(c, f, &r, path, &earlier, e);
 }
 
 static bool passwords_are_same(const struct buf *a, const struct buf *b)
 {
-	struct bytes x = password_trim(a), y = password_trim(b);
+	struct bytes x = restic_password_decode(&(struct bytes){(uint8_t *)a->p, a->len});
+	struct bytes y = restic_password_decode(&(struct bytes){(uint8_t *)b->p, b->len});
+	bool same = x.n == y.n && (!x.n || memcmp(x.p, y.p, x.n) == 0);
 
-	return x.n == y.n && (!x.n || memcmp(x.p, y.p, x.n) == 0);
+	secret_free(x.p, x.n);
+	secret_free(y.p, y.n);
+	return same;
 }
 
 /* Returns 1 in place of 0 if both files have the same password, which only repairs the keys. */

@@ -10,30 +10,28 @@
 #include "base/limits/crypt.h"
 #include "base/limits/daemon.h"
 #include "base/str.h"
+#include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/endpoint.h"
+#include "cli/env_file.h"
 #include "cli/format/listing.h"
 #include "cli/swarm/cert_dir.h"
 #include "cli/swarm/token.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/oidc/provider.h"
-
-#define BLANKS " \t\r\n"
+#include "model/value/lifetime.h"
 
 /* Rules */
 
 static int client_secret_read(const char *path, char **ret, struct err *e)
 {
 	auto_buf text = BUF_SECRET(LIMIT_FILE_SMALL);
-	int rc = strcmp(path, "-") == 0 ? file_read_fd(STDIN_FILENO, &text)
-					: file_read_at(AT_FDCWD, path, &text);
 
-	buf_cut(&text, strcspn(buf_text(&text), "\r\n"));
-	if (rc < 0 || !text.len)
-		return err_code(e, rc < 0 ? rc : -ENODATA, "cannot read the client secret from %s",
-				path);
+	if (value_file_read(path, &text, e) < 0)
+		return err_wrap(e, "invalid --client-secret-file");
 	*ret = buf_take(&text);
 	return 0;
 }
@@ -59,22 +57,21 @@ static int oidc_spec_of_flags(const struct flags *f, struct oidc_rule_spec *ret,
 	const char *ca = flag_text(f, "issuer-ca");
 	const char *lifetime = flag_text(f, "expires"),
 		   *secret = flag_text(f, "client-secret-file");
-	auto_buf pem = BUF_INIT(LIMIT_PEM);
-	int rc = ca ? file_read_at(AT_FDCWD, ca, &pem) : 0;
 
-	if (rc < 0 || (ca && !pem.len))
-		return err_code(e, rc < 0 ? rc : -ENODATA, "cannot read the issuer's CA from %s",
-				ca);
+	if (text_file_read(ca, LIMIT_PEM, &ret->issuer_ca, e) < 0)
+		return err_wrap(e, "invalid --issuer-ca");
+	if (ca && !*ret->issuer_ca)
+		return err_set(e, -EINVAL, "invalid --issuer-ca: %s is empty", ca);
 	ret->client_id = xstrdup(flag_text(f, "client-id"));
 	if (secret && client_secret_read(secret, &ret->client_secret_text, e) < 0)
 		return e->code;
-	if (lifetime && (duration_parse(lifetime, &ret->lifetime) < 0 || ret->lifetime <= 0))
+	if (lifetime &&
+	    (duration_parse_with_days(lifetime, &ret->lifetime) < 0 || ret->lifetime <= 0))
 		return err_set(e, -EINVAL,
 			       "invalid argument \"%s\" for \"--expires\" flag: it must be a "
-			       "positive duration, like 10m or 1h",
+			       "positive duration: " DURATION_SYNTAX,
 			       lifetime);
 	ret->issuer = xstrdup(flag_text(f, "issuer"));
-	ret->issuer_ca = xstrdup(pem.p);
 	ret->keys_url = xstrdup(flag_text(f, "keys-url"));
 	ret->audience = xstrdup(flag_text(f, "audience"));
 	ret->owner_claim = xstrdup(flag_text(f, "owner-claim"));
@@ -225,16 +222,20 @@ static int identity_read(struct buf *ret, struct err *e)
 {
 	auto_buf input = BUF_SECRET(LIMIT_CLIENT_HEADERS);
 	int rc = file_read_fd(STDIN_FILENO, &input);
-	json_auto_t *wrapper = json_loadb(buf_text(&input), input.len, 0, NULL);
-	const char *text = wrapper ? view_text(wrapper, "value") : buf_text(&input);
-	size_t n = 0;
+	json_auto_t *wrapper = NULL;
+	const char *text;
+	size_t n = 0, visible;
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot read the identity token from standard input");
-	text += strspn(text, BLANKS);
+	encoding_decode(&input);
+	wrapper = json_loadb(buf_text(&input), input.len, 0, NULL);
+	text = wrapper ? view_text(wrapper, "value") : buf_text(&input);
+	visible = strlen(text);
+	text_trim(&text, &visible);
 	while (isgraph((unsigned char)text[n]))
 		n++;
-	if (n == 0 || text[n + strspn(text + n, BLANKS)])
+	if (n == 0 || n < visible)
 		return err_set(e, -EINVAL,
 			       "standard input has no identity token; a job needs the permission "
 			       "\"id-token: write\" on GitHub, or \"id_tokens\" on GitLab");

@@ -1,15 +1,15 @@
 /*
  * `proxy enable`, `disable`, `inspect` and `ca`.
  */
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/limits/crypt.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "cli/swarm/proxy.h"
+#include "base/text/lines.h"
+#include "cli/env_file.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/proxy/acme_names.h"
@@ -29,16 +29,23 @@ int proxy_fetch(struct cli *c, const char *route, json_t **ret, struct err *e)
 
 /* ---- The request ---- */
 
-enum setting_type { SETTING_TEXT, SETTING_FILE, SETTING_LIST, SETTING_NUMBER, SETTING_BOOL };
+enum setting_type {
+	SETTING_TEXT,
+	SETTING_PEM_FILE,
+	SETTING_KEY_FILE,
+	SETTING_LIST,
+	SETTING_NUMBER,
+	SETTING_BOOL
+};
 
 static const struct setting {
 	const char *flag, *member;
 	enum setting_type type;
 } settings[] = {
-	{"acme-ca", "CA", SETTING_FILE},
+	{"acme-ca", "CA", SETTING_PEM_FILE},
 	{"acme-directory", "Directory", SETTING_TEXT},
 	{"acme-dns", "DNS", SETTING_LIST},
-	{"acme-eab-key-file", "EABKey", SETTING_FILE},
+	{"acme-eab-key-file", "EABKey", SETTING_KEY_FILE},
 	{"acme-eab-kid", "EABKeyID", SETTING_TEXT},
 	{"acme-email", "Email", SETTING_TEXT},
 	{"certificate", "Certificates", SETTING_LIST},
@@ -84,18 +91,21 @@ static int setting_add(const struct setting *s, const struct flags *f, json_t *t
 		value = json_boolean(flag_true(f, s->flag));
 	} else if (s->type == SETTING_TEXT || !*flag_text(f, s->flag)) {
 		value = json_string(flag_text(f, s->flag));
-	} else {
-		int rc = file_read_at(AT_FDCWD, flag_text(f, s->flag), &text);
-
-		if (rc < 0)
-			return err_code(e, rc, "cannot read --%s %s", s->flag,
-					flag_text(f, s->flag));
-		while (text.len && strchr("\r\n", text.p[text.len - 1]))
-			buf_cut(&text, text.len - 1);
-		if (!text.len)
-			return err_set(e, -EINVAL, "--%s %s is empty", s->flag,
-				       flag_text(f, s->flag));
+	} else if (s->type == SETTING_KEY_FILE) {
+		if (value_file_read(flag_text(f, s->flag), &text, e) < 0)
+			return err_wrap(e, "invalid --%s", s->flag);
 		value = json_string(buf_text(&text));
+	} else {
+		auto_free char *pem = NULL;
+
+		if (text_file_read(flag_text(f, s->flag), LIMIT_PEM, &pem, e) < 0)
+			return err_wrap(e, "invalid --%s", s->flag);
+		value = json_stringn(pem, text_length_without_end(pem, strlen(pem)));
+		if (!json_string_length(value)) {
+			json_decref(value);
+			return err_set(e, -EINVAL, "invalid --%s: %s is empty", s->flag,
+				       flag_text(f, s->flag));
+		}
 	}
 	if (json_object_set_new(to, s->member, value) < 0)
 		return err_set(e, -EINVAL, "invalid --%s: it must be text in UTF-8", s->flag);

@@ -307,6 +307,7 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 	struct http_answer answer;
 	struct info_view self = {0};
 	struct node node = {0};
+	auto_buf token = {0};
 	struct err e = ERR_INIT;
 	int rc;
 
@@ -314,11 +315,13 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 		(void)fprintf(c->err, "--token and --token-stdin are mutually exclusive\n");
 		return 1;
 	}
+	if (flag_true(f, "token-stdin") && prompt_value(c, NULL, &token, &e) < 0)
+		return cli_fail(c, &e);
 	body.listen_addr = xstrdup(listen ? listen : LISTEN_DEFAULT);
 	body.advertise_addr = xstrdup(flag_text(f, "advertise-addr"));
 	body.data_path_addr = xstrdup(flag_text(f, "data-path-addr"));
 	body.token =
-		flag_true(f, "token-stdin") ? prompt_read(false) : xstrdup(flag_text(f, "token"));
+		xstrdup(flag_true(f, "token-stdin") ? buf_text(&token) : flag_text(f, "token"));
 	body.availability = xstrdup(availability ? availability : "active");
 	strs_add(&body.remotes, f->args[0]);
 	rc = swarm_post(c, "/swarm/join", &join_body_table, &body, &answer, &e);

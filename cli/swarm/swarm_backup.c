@@ -18,7 +18,9 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/text/lines.h"
 #include "cli/call.h"
+#include "cli/prompt.h"
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -47,8 +49,8 @@ static int backup_key_parse(struct key *k, const char *text, struct err *e)
 	uint8_t bytes[UNLOCK_KEY_LEN];
 	int rc;
 
-	(void)snprintf(k->text, sizeof k->text, "%.*s", (int)strcspn(text, " \t\r\n"), text);
-	rc = unlock_key_parse(k->text, bytes, e);
+	(void)snprintf(k->text, sizeof k->text, "%s", text);
+	rc = unlock_key_parse(text, bytes, e);
 	if (rc == 0)
 		k->seal = seal_key_from(bytes);
 	explicit_bzero(bytes, sizeof bytes);
@@ -78,6 +80,8 @@ static int key_load(struct key *k, const char *path, struct err *e)
 
 	if (rc < 0)
 		return rc == -ENOENT ? rc : err_code(e, rc, "cannot read the key in %s", path);
+	if (text_value_read(path, &text, e) < 0)
+		return e->code;
 	rc = backup_key_parse(k, buf_text(&text), e);
 	return rc < 0 ? err_wrap(e, "%s", path) : 0;
 }
@@ -102,22 +106,21 @@ static int key_for_backup(struct key *k, const char *path, struct err *e)
 /* Loads the key from `path` or standard input. An argument would show in the process list. */
 static int key_for_restore(struct cli *c, struct key *k, const char *path, struct err *e)
 {
-	char line[256];
+	struct cli terminal = {.out = c->err};
+	auto_buf line = {0};
 	int rc;
 
 	if (path) {
 		rc = key_load(k, path, e);
 		return rc == -ENOENT ? err_set(e, rc, "key file %s does not exist", path) : rc;
 	}
-	if (isatty(STDIN_FILENO))
-		(void)fprintf(c->err, "Backup key (SWMKEY-1-...): ");
-	if (!fgets(line, sizeof line, stdin))
+	if (prompt_value(&terminal, "Backup key (SWMKEY-1-...): ", &line, e) < 0)
+		return e->code;
+	if (!line.len)
 		return err_set(
 			e, -EINVAL,
 			"no backup key given; use --key-file or pass the key on standard input");
-	rc = backup_key_parse(k, line, e);
-	explicit_bzero(line, sizeof line);
-	return rc;
+	return backup_key_parse(k, buf_text(&line), e);
 }
 
 /* Verifying a backup */

@@ -10,10 +10,12 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
+#include "base/text/encoding.h"
 #include "cli/call.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/views.h"
 #include "model/value/backup_labels.h"
+#include "model/value/lifetime.h"
 
 #define EXTERNAL_CA_FORM "write protocol=cfssl,url=URL[,cacert=FILE]"
 
@@ -56,6 +58,8 @@ int swarm_pem_read(const char *path, json_t **ret, struct err *e)
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s", path);
+	if (encoding_to_utf8(path, &text, e) < 0)
+		return e->code;
 	*ret = strstr(buf_text(&text), "-----BEGIN ") ? json_string(buf_text(&text)) : NULL;
 	return *ret ? 0 : err_set(e, -EINVAL, "cannot use %s: it must be in PEM format", path);
 }
@@ -123,10 +127,12 @@ int swarm_standby_apply(const struct flags *f, json_t *spec, struct err *e)
 	const char *interval = flag_text(f, "standby"), *mode = flag_text(f, "standby-failover");
 	int64_t ns = 0;
 
-	if (interval && strcmp(interval, PROTECTION_OFF) != 0 && duration_parse(interval, &ns) < 0)
-		return err_set(e, -EINVAL,
-			       "invalid --standby \"%.60s\": use a duration such as 1m, or off",
-			       interval);
+	if (interval && strcmp(interval, PROTECTION_OFF) != 0 &&
+	    duration_parse_with_days(interval, &ns) < 0)
+		return err_set(
+			e, -EINVAL,
+			"invalid --standby \"%.60s\": use off, or a duration: " DURATION_SYNTAX,
+			interval);
 	if (mode && strcmp(mode, "manual") != 0 && strcmp(mode, "auto") != 0)
 		return err_set(e, -EINVAL,
 			       "invalid --standby-failover \"%.60s\": use manual or auto", mode);

@@ -10,8 +10,6 @@
 #include "cli/swarm/swarm_spec.h"
 #include "cli/views.h"
 
-#define BLANKS " \t"
-
 int unlock_key_print(struct cli *c, bool quiet, struct err *e)
 {
 	json_auto_t *answer = NULL;
@@ -80,13 +78,12 @@ static int unlock_check(struct cli *c, struct err *e)
 	return strcmp(state, "locked") == 0 ? 0 : err_set(e, -EINVAL, "Error: swarm is not locked");
 }
 
-static int unlock_send(struct cli *c, const char *line, struct err *e)
+static int unlock_send(struct cli *c, const char *key, struct err *e)
 {
-	const char *key = line + strspn(line, BLANKS);
-	json_auto_t *body = json_pack("{s:s%}", "UnlockKey", key, strcspn(key, BLANKS));
+	json_auto_t *body = json_pack("{s:s}", "UnlockKey", key);
 	auto_buf path = CALL_PATH;
 
-	if (!*key || !body)
+	if (!*key)
 		return err_set(e, -EINVAL,
 			       "cannot unlock the swarm: standard input holds no key; it starts "
 			       "with SWMKEY-1-");
@@ -97,13 +94,10 @@ static int unlock_send(struct cli *c, const char *line, struct err *e)
 int cli_swarm_unlock(struct cli *c, const struct flags *f)
 {
 	struct err e = ERR_INIT;
-	char *line;
-	int rc;
+	auto_buf key = {0};
 
-	if (unlock_check(c, &e) < 0)
+	if (unlock_check(c, &e) < 0 || prompt_value(c, "Enter unlock key: ", &key, &e) < 0 ||
+	    unlock_send(c, buf_text(&key), &e) < 0)
 		return cli_fail(c, &e);
-	line = isatty(STDIN_FILENO) ? prompt_hidden(c, "Enter unlock key: ") : prompt_read(false);
-	rc = unlock_send(c, line, &e);
-	mem_burn(line, strlen(line));
-	return rc < 0 ? cli_fail(c, &e) : 0;
+	return 0;
 }

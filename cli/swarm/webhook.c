@@ -3,16 +3,15 @@
  *
  * The URL and the key are secrets, so neither is an argument, which other users could read.
  */
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/env_file.h"
 #include "cli/prompt.h"
 #include "cli/views.h"
 
@@ -20,19 +19,14 @@
 #define POLL_MS 100
 #define WAIT_MS (3 * LIMIT_WEBHOOK_TIMEOUT * LIMIT_WEBHOOK_PERIOD_MS)
 
-/* Reads the key from `file` without its final line ending, or generates one if `file` is NULL. */
+/* Reads the key from `file`, or generates one if `file` is NULL. */
 static int webhook_key_get(const char *file, struct buf *ret, struct err *e)
 {
 	char hex[2 * KEY_BYTES + 1];
 	uint8_t bytes[KEY_BYTES];
 
-	if (file) {
-		int rc = file_read_at(AT_FDCWD, file, ret);
-
-		while (ret->len && strchr("\r\n", ret->p[ret->len - 1]))
-			buf_cut(ret, ret->len - 1);
-		return rc < 0 ? err_code(e, rc, "cannot read the key from %s", file) : 0;
-	}
+	if (file)
+		return value_file_read(file, ret, e);
 	random_bytes(bytes, sizeof bytes);
 	hex_encode(bytes, sizeof bytes, hex);
 	(void)buf_adds(ret, hex);
@@ -44,12 +38,12 @@ static int webhook_key_get(const char *file, struct buf *ret, struct err *e)
 static int webhook_send(struct cli *c, const char *path, const struct buf *key, struct err *e)
 {
 	struct cli terminal = {.out = c->err}; /* standard output is for the key */
-	char *url = isatty(STDIN_FILENO) ? prompt_hidden(&terminal, "URL: ") : prompt_read(false);
-	json_auto_t *body = json_pack("{s:s,s:s%}", "URL", url, "Key", buf_text(key), key->len);
+	json_auto_t *body = NULL;
+	auto_buf url = {0};
 
-	mem_burn(url, strlen(url));
-	if (!body)
-		return err_set(e, -EINVAL, "cannot set the webhook: its URL and key must be text");
+	if (prompt_value(&terminal, "URL: ", &url, e) < 0)
+		return e->code;
+	body = json_pack("{s:s,s:s}", "URL", buf_text(&url), "Key", buf_text(key));
 	return call_post_json(c, path, body, NULL, e);
 }
 

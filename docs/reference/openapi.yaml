@@ -2677,7 +2677,7 @@ components:
         X-Shoal-Error:
           description: >-
             A code that stays when the message is reworded: no-route, outdated, not-manager, unauthenticated,
-            compose-reader or logs-unsure. Other errors have none.
+            compose-reader, logs-unsure or wrong-password. Other errors have none.
           schema: {type: string}
       content:
         application/json:
@@ -3175,6 +3175,12 @@ components:
             a volume. One that is `empty` or `present` on the node is a host path, as is one that is not listed. One whose files
             are `remote` is refused. A source that an earlier deployment has decided stays what it is.
           additionalProperties: {type: string, enum: [missing, empty, present, remote]}
+        EarlierSyntax:
+          type: boolean
+          description: >-
+            Variables are read as release 0.4.0 read them, and an unset one is empty. It is set in the sources that this or an earlier
+            release stored, so that they keep their meaning when they are sent back. Each difference from Compose is a warning. A
+            deployment without such a warning stores its source without this member.
         ShipFiles: {type: boolean, description: "With a `Directory`, writable relative bind sources are shipped too, and missing ones are refused."}
         Shipped:
           type: object

@@ -17,6 +17,7 @@
 #include "model/wire/service_policy.h"
 
 #define OLD_NODES_NAMED 5
+#define FEATURE_DAYS FEATURE_DATA_DEFAULTS /* both came with one release */
 #define NEW_ROUTES "a route with a name or with TLS to its tasks"
 #define LINK_LOCAL_CLOSED "the label " LINK_LOCAL_LABEL "=false"
 
@@ -34,6 +35,13 @@ void feature_use_add(struct feature_use *u, bool used, uint32_t level, const cha
 	}
 }
 
+/* Older versions would take the label's default instead. */
+static bool label_has_days(const struct label *l, const char *value)
+{
+	return (l->type == LABEL_DURATION || strcmp(l->name, SCHEDULE_MISSED_LABEL) == 0) &&
+	       strpbrk(value, "0123456789") && strchr(value, 'd');
+}
+
 void feature_use_add_labels(struct feature_use *u, const struct strmap *labels,
 			    enum label_scope scope)
 {
@@ -46,6 +54,8 @@ void feature_use_add_labels(struct feature_use *u, const struct strmap *labels,
 			(void)snprintf(u->label, sizeof u->label, "the label %s", l->name);
 		feature_use_add(u, true, l->manager_level, u->label);
 		feature_use_add(u, u->of_nodes, l->node_level, u->label);
+		feature_use_add(u, label_has_days(l, entry->value), FEATURE_DAYS,
+				"a duration in days in a label");
 	}
 }
 

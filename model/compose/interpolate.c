@@ -1,5 +1,5 @@
 /*
- * Compose variable interpolation and env files. See interpolate.h.
+ * Compose variable interpolation. See interpolate.h.
  */
 #include "model/compose/interpolate.h"
 
@@ -10,6 +10,7 @@
 #include "base/mem.h"
 
 struct expansion {
+	enum compose_syntax syntax;
 	const struct strmap *vars;
 	struct strs *unset;
 	struct buf *out;
@@ -28,8 +29,8 @@ static size_t vars_name_length(const char *p, const char *end)
 	return n;
 }
 
-/* Returns the brace that closes the expression containing `p`, or NULL. */
-static const char *brace_end(const char *p, const char *end)
+/* Returns the first brace after `p` that closes no variable within, or NULL. */
+static const char *brace_end_earlier(const char *p, const char *end)
 {
 	size_t open = 1;
 
@@ -40,6 +41,25 @@ static const char *brace_end(const char *p, const char *end)
 			return p;
 	}
 	return NULL;
+}
+
+/*
+ * Returns the brace that closes the expression containing `p`, or NULL. As in Compose, all braces
+ * nest except one that directly follows an opening brace, and the last closes any that remain open.
+ */
+static const char *brace_end(const char *p, const char *end)
+{
+	const char *last = brace_end_earlier(p, end) ? memrchr(p, '}', (size_t)(end - p)) : NULL;
+
+	for (size_t open = 1; last && p < last; p++) {
+		if (*p == '}' && --open == 0)
+			return p;
+		if (*p == '{') {
+			open++;
+			p++;
+		}
+	}
+	return last;
 }
 
 static void vars_put(struct expansion *x, const char *name, const char *value)
@@ -60,7 +80,7 @@ static int vars_operate(struct expansion *x, const char *name, const char *p, co
 	const char *word = p + colon + 1;
 	char sign = p + colon < end ? p[colon] : 0;
 	struct buf message = BUF_INIT(ERR_MSG_MAX / 2);
-	struct expansion inner = {x->vars, x->unset, &message, x->e};
+	struct expansion inner = {x->syntax, x->vars, x->unset, &message, x->e};
 	int rc;
 
 	switch (sign) {
@@ -93,14 +113,15 @@ static int vars_operate(struct expansion *x, const char *name, const char *p, co
 /* Expands "${...}". `*p` starts after the opening brace and ends after the closing one. */
 static int vars_braced(struct expansion *x, const char **p, const char *end, size_t depth)
 {
-	const char *close = brace_end(*p, end);
+	const char *close =
+		(x->syntax == COMPOSE_SYNTAX_EARLIER ? brace_end_earlier : brace_end)(*p, end);
 	size_t n = vars_name_length(*p, end);
 	auto_free char *name = xstrndup(*p, n);
 	const char *rest = *p + n;
 
 	if (!close || !n)
 		return err_set(x->e, -EINVAL,
-			       "invalid interpolation at ${%.40s: %s; use $$ for a literal $", *p,
+			       "invalid interpolation at ${%.40s: %s; use $$ for a literal $", name,
 			       n ? "missing closing brace" : "missing variable name");
 	*p = close + 1;
 	if (rest < close)
@@ -142,10 +163,10 @@ static int vars_expand(struct expansion *x, const char *p, const char *end, size
 	return 0;
 }
 
-int compose_expand(const char *text, const struct strmap *vars, struct strs *unset, struct buf *ret,
-		   struct err *e)
+int compose_expand(const char *text, enum compose_syntax syntax, const struct strmap *vars,
+		   struct strs *unset, struct buf *ret, struct err *e)
 {
-	struct expansion x = {vars, unset, ret, e};
+	struct expansion x = {syntax, vars, unset, ret, e};
 
 	if (vars_expand(&x, text, text + strlen(text), 0) < 0)
 		return -EINVAL;
@@ -179,192 +200,4 @@ bool compose_is_variable(const char *text)
 		return text[1] && text + 1 + vars_name_length(text + 1, end) == end;
 	rest = text + 2 + vars_name_length(text + 2, end);
 	return brace_end(rest, end) == end - 1 && (*rest == '}' || rest[*rest == ':'] == '?');
-}
-
-/* Environment files */
-
-struct env_reader {
-	struct strs *unset; /* may be NULL */
-	const char *name;
-	size_t line;
-	const struct strmap *environment;
-	struct strmap known; /* variables available for interpolation */
-	struct strmap *ret;
-	struct compose_assignments *split; /* if set, values are not evaluated */
-	const char *text;
-	struct err *e;
-};
-
-/* Returns the closing quote of the string that starts at `p`, or NULL. */
-static char *quote_end(char *p, char quote)
-{
-	for (; *p && *p != quote; p++)
-		if (quote == '"' && *p == '\\' && p[1])
-			p++;
-	return *p ? p : NULL;
-}
-
-static void vars_unescape(char *text)
-{
-	static const char from[] = "nrt", to[] = "\n\r\t";
-	char *out = text;
-
-	for (; *text; text++) {
-		const char *at;
-
-		if (*text != '\\' || !text[1] || text[1] == '$') {
-			*out++ = *text;
-			continue;
-		}
-		at = strchr(from, *++text);
-		*out++ = at ? to[at - from] : *text;
-	}
-	*out = 0;
-}
-
-/* Assigns a value whose source text stops at `end`. */
-static int vars_env_put(struct env_reader *r, const char *key, const char *value, bool literal,
-			const char *end)
-{
-	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
-
-	if (r->split) {
-		struct compose_assignment *a = &r->split->v[r->split->n - 1];
-
-		a->end = (size_t)(end - r->text);
-		compose_names(literal ? "" : value, &a->needs);
-		return 0;
-	}
-	if (!literal && compose_expand(value, &r->known, r->unset, &b, r->e) < 0)
-		return err_wrap(r->e, "%s:%zu", r->name, r->line);
-	strmap_set(r->ret, key, literal ? value : buf_text(&b));
-	if (!strmap_get(r->environment, key)) /* the environment takes precedence over the file */
-		strmap_set(&r->known, key, literal ? value : buf_text(&b));
-	return 0;
-}
-
-/* Parses the value at `*p` and advances to the end of the line. */
-static int vars_env_value(struct env_reader *r, const char *key, char **p)
-{
-	char quote = **p;
-	char *start = *p, *end;
-
-	if (quote == '"' || quote == '\'') {
-		end = quote_end(++start, quote);
-		if (!end)
-			return err_set(r->e, -EINVAL,
-				       "%s:%zu: unterminated quote in the value of %s", r->name,
-				       r->line, key);
-		*end++ = 0;
-		for (const char *q = start; *q; q++)
-			r->line += *q == '\n';
-		*p = end + strcspn(end, "\n");
-		if (quote == '"')
-			vars_unescape(start);
-		return vars_env_put(r, key, start, quote == '\'', end);
-	}
-	end = start + strcspn(start, "\n");
-	*p = *end ? end + 1 : end;
-	*end = 0;
-	for (char *hash = start; (hash = strchr(hash, '#')); hash++)
-		if (hash == start || hash[-1] == ' ' || hash[-1] == '\t') {
-			*hash = 0;
-			break;
-		}
-	for (end = start + strlen(start); end > start && isspace((unsigned char)end[-1]);)
-		*--end = 0;
-	return vars_env_put(r, key, start, false, end);
-}
-
-/* Parses one line. `*p` is its first non-blank character. */
-static int env_line(struct env_reader *r, char **p)
-{
-	auto_free char *key = NULL;
-	const char *own;
-	char *q = *p;
-	size_t n;
-
-	if (strncmp(q, "export ", 7) == 0)
-		q += 7;
-	n = strcspn(q, "= \t\r\n");
-	key = xstrndup(q, n);
-	q += n;
-	q += strspn(q, " \t\r");
-	if (!n || (*q && *q != '=' && *q != '\n' && *q != '#'))
-		return err_set(r->e, -EINVAL, "%s:%zu: expected NAME=value", r->name, r->line);
-	if (r->split) {
-		struct compose_assignment *a = LIST_ADD(r->split);
-
-		a->name = xstrdup(key);
-		a->start = (size_t)(*p - r->text);
-		a->end = (size_t)(q - r->text);
-		if (*q != '=')
-			strmap_set(&a->needs, key, "");
-	}
-	if (*q == '=') {
-		*p = q + 1 + strspn(q + 1, " \t");
-		return vars_env_value(r, key, p);
-	}
-	*p = q + strcspn(q, "\n");
-	own = strmap_get(&r->known, key);
-	return own ? vars_env_put(r, key, own, true, q) : 0;
-}
-
-static int env_lines(struct env_reader *r, char *text)
-{
-	char *p = text;
-	int rc = 0;
-
-	/* A file without any LF has the line ends of classic Mac OS. */
-	if (!strchr(text, '\n'))
-		for (char *cr = text; (cr = strchr(cr, '\r'));)
-			*cr = '\n';
-	while (rc == 0 && *p) {
-		char *before;
-
-		p += strspn(p, " \t\r");
-		before = p;
-		if (*p == '\n') {
-			p++;
-			r->line++;
-		} else if (*p == '#') {
-			p += strcspn(p, "\n");
-		} else if (*p) {
-			rc = env_line(r, &p);
-			r->line += p > before && p[-1] == 0; /* the newline was overwritten */
-		}
-	}
-	return rc;
-}
-
-int compose_env_read(const char *name, char *text, const struct strmap *vars, struct strs *unset,
-		     struct strmap *ret, struct err *e)
-{
-	struct env_reader r = {
-		.name = name, .line = 1, .environment = vars, .unset = unset, .ret = ret, .e = e};
-	int rc;
-
-	LIST_EACH (v, vars)
-		strmap_set(&r.known, v->key, v->value);
-	rc = env_lines(&r, text);
-	strmap_done(&r.known);
-	return rc;
-}
-
-void compose_env_split(const char *text, struct compose_assignments *ret)
-{
-	auto_free char *copy = xstrdup(text);
-	struct env_reader r = {.name = "", .split = ret, .text = copy};
-
-	(void)env_lines(&r, copy);
-}
-
-void compose_assignments_done(struct compose_assignments *all)
-{
-	LIST_EACH (a, all) {
-		free(a->name);
-		strmap_done(&a->needs);
-	}
-	free(all->v);
-	*all = (struct compose_assignments){0};
 }

@@ -166,59 +166,6 @@ const char *compose_variable(struct compose_project *p, const struct compose_nod
 	return strmap_get(compose_vars(p, at), name);
 }
 
-/* Nobody reads the warnings of a commit, and an empty password must not be deployed. */
-static void unset_refuse(struct compose_project *p, const struct compose_node *at, const char *file,
-			 const char *name)
-{
-	compose_problem(
-		p, at,
-		"%s%sthe variable %s is not set; set it with `shoal stack follow-update` and "
-		"--var or --secret-var, or write ${%s:-} if it may be empty",
-		str_or_empty(file), file ? ": " : "", name, name);
-}
-
-int compose_env_file_read(struct compose_project *p, const struct compose_node *at,
-			  const char *path, char *text, const struct strmap *vars,
-			  struct strmap *ret, struct err *e)
-{
-	CLEANUP(strs_done) struct strs unset = {0};
-	int rc = compose_env_read(path, text, vars, p->in->checkout ? &unset : NULL, ret, e);
-
-	STRS_EACH (name, &unset)
-		unset_refuse(p, at, path, name);
-	return rc;
-}
-
-static void text_expand(struct compose_project *p, struct compose_node *n, enum compose_use use)
-{
-	CLEANUP(strmap_done) struct strmap names = {0};
-	CLEANUP(strs_done) struct strs unset = {0};
-	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
-	struct err why = ERR_INIT;
-
-	compose_names(n->text, &names);
-	LIST_EACH (name, &names)
-		(void)compose_variable(p, n, name->key, use);
-	if (compose_expand(n->text, compose_vars(p, n), &unset, &b, &why) < 0) {
-		compose_problem(p, n, "%s", err_text(&why));
-		n->broken = true;
-		return;
-	}
-	if (!compose_text_charge(p, n, b.len)) {
-		n->broken = true;
-		return;
-	}
-	str_set(&n->text, buf_text(&b));
-	STRS_EACH (name, &unset) {
-		if (p->in->checkout)
-			unset_refuse(p, n, NULL, name);
-		else
-			compose_warn(p, n, "the variable %s is not set; using an empty string",
-				     name);
-	}
-	n->broken |= p->in->checkout && unset.n;
-}
-
 static bool key_is(const struct compose_node *n, const char *key)
 {
 	return n->key && strcmp(n->key, key) == 0;
@@ -228,7 +175,7 @@ static void texts_expand(struct compose_project *p, struct compose_node *n, enum
 			 size_t depth)
 {
 	if (n->type == COMPOSE_TEXT && strchr(n->text, '$') && !p->exhausted)
-		text_expand(p, n, use);
+		compose_text_expand(p, n, use);
 	if (n->type == COMPOSE_TEXT && (*n->text == '~' || strstr(n->text, "~/")))
 		(void)compose_variable(p, n, "HOME", COMPOSE_USE_SPEC);
 	for (size_t i = 0; i < n->n; i++) {
@@ -313,7 +260,7 @@ static int vars_file_read(struct compose_project *p, const char *path, const str
 	vars_complete(&known, outer);
 	vars_complete(&known, ret);
 	rc = encoding_to_utf8(path, &b, e);
-	return rc == 0 && b.len ? compose_env_file_read(p, NULL, path, b.p, &known, ret, e) : rc;
+	return rc < 0 ? rc : compose_env_file_read(p, path, buf_text(&b), &known, ret, e);
 }
 
 /* Fills `ret` from `outer`, which wins, and from `files` or else the optional .env in `dir`. */
@@ -756,6 +703,7 @@ void compose_project_done(struct compose_project *p)
 	free(p->dir);
 	strmap_done(&p->shipped);
 	strmap_done(&p->vars);
+	strs_done(&p->unset);
 	strs_done(&p->warnings);
 	strs_done(&p->problems);
 	*p = (struct compose_project){0};

@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/table/table.h"
+#include "model/compose/interpolate.h"
 #include "model/compose/node.h"
 #include "model/value/relative.h"
 
@@ -30,6 +31,7 @@ struct compose_input {
 	bool checkout;      /* `cwd` is ".", the root of a git checkout on a manager */
 	bool ships;         /* ship all relative bind sources even if their directory is absolute */
 	enum compose_builds builds;
+	enum compose_syntax syntax;
 	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
 	/*
@@ -98,6 +100,8 @@ struct compose_project {
 	bool exhausted;                              /* compose_text_charge() has failed */
 	MAP_OF(struct compose_used_file) used_files; /* by compose_file_key() */
 	MAP_OF(unsigned) used_variables;
+	struct strs unset;         /* the variables that have been reported as not set */
+	bool needs_earlier_syntax; /* the current one would give another result */
 	struct strmap shipped; /* the digests by compose_file_key() */
 	struct strs inactive;  /* the keys of the services whose profiles are not active */
 };
@@ -114,10 +118,14 @@ char *compose_file_key(const char *cwd, const char *path);
 /* Returns a variable's value in the file of `at`, or NULL, and records the use. */
 const char *compose_variable(struct compose_project *p, const struct compose_node *at,
 			     const char *name, enum compose_use use);
-/* Calls compose_env_read(). In a checkout, each unset variable is a problem. `at` may be NULL. */
-int compose_env_file_read(struct compose_project *p, const struct compose_node *at,
-			  const char *path, char *text, const struct strmap *vars,
-			  struct strmap *ret, struct err *e);
+/*
+ * Adds the variables of an env file to `ret`, as compose_env_evaluate() does. Each variable that a
+ * value needs and that is not set is a problem.
+ */
+int compose_env_file_read(struct compose_project *p, const char *path, const char *text,
+			  const struct strmap *vars, struct strmap *ret, struct err *e);
+/* Expands the variables in a scalar, and records their use. Each unset one is a problem. */
+void compose_text_expand(struct compose_project *p, struct compose_node *n, enum compose_use use);
 /*
  * Counts text that a variable or a file adds to the stack towards LIMIT_COMPOSE_NODES. Returns
  * false once the limit is exceeded, which it records as a problem.

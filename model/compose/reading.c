@@ -315,6 +315,11 @@ static int project_load(struct source_files *files, const struct compose_input *
 	return 0;
 }
 
+static enum compose_syntax source_syntax(const struct compose_source *s)
+{
+	return s->earlier_syntax ? COMPOSE_SYNTAX_EARLIER : COMPOSE_SYNTAX_CURRENT;
+}
+
 int compose_reading_write(const char *name, const struct compose_source *source, struct buf *ret)
 {
 	auto_free char *directory =
@@ -332,6 +337,7 @@ int compose_reading_write(const char *name, const struct compose_source *source,
 					 .builds = checkout && checkout->build ? COMPOSE_BUILDS_READ
 						   : source->built             ? COMPOSE_BUILDS_DONE
 								   : COMPOSE_BUILDS_IGNORED,
+					 .syntax = source_syntax(source),
 					 .read = source_read,
 					 .ship = source_ship,
 					 .locate = source_locate,

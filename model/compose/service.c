@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "model/compose/interpolate.h"
 #include "model/compose/stack_impl.h"
 #include "model/netpolicy/netpolicy.h"
@@ -184,10 +185,11 @@ static STACK_KEY(key_restart)
 }
 
 /* Parses lines of NAME=VALUE, whose values have no quotes, comments or variables. */
-static void pairs_raw_read(struct compose_project *p, const struct compose_node *at, char *text,
-			   struct strmap *ret)
+static void pairs_raw_read(struct compose_project *p, const struct compose_node *at,
+			   const struct buf *text, struct strmap *ret)
 {
-	for (char *line; (line = strsep(&text, "\r\n"));) {
+	for (struct text_lines l = TEXT_LINES(buf_text(text), text->len); text_line_next(&l);) {
+		auto_free char *line = xstrndup(l.line, l.n);
 		char *value = line + strspn(line, " \t");
 		const char *name = strsep(&value, "=");
 		const char *given = value;
@@ -195,8 +197,8 @@ static void pairs_raw_read(struct compose_project *p, const struct compose_node 
 		if (*name == '#' || (!*name && !value))
 			continue;
 		if (!*name || strpbrk(name, " \t")) {
-			compose_problem(p, at, "env_file: %s has a line that is not NAME=value",
-					at->text);
+			compose_problem(p, at, "env_file: %s:%zu: expected NAME=value", at->text,
+					l.number);
 			return;
 		}
 		if (!given)
@@ -234,11 +236,11 @@ void stack_pairs_file_read(struct compose_project *p, const struct compose_node 
 	if (rc < 0)
 		compose_problem(p, at, "%s: cannot read %s: %s", key, path, err_text(&e));
 	else if (encoding_to_utf8(path, &b, &e) < 0 ||
-		 (!raw && b.len &&
-		  compose_env_file_read(p, at, path, b.p, compose_vars(p, at), ret, &e) < 0))
+		 (!raw &&
+		  compose_env_file_read(p, path, buf_text(&b), compose_vars(p, at), ret, &e) < 0))
 		compose_problem(p, at, "%s: %s", key, err_text(&e));
 	else if (raw)
-		pairs_raw_read(p, at, b.p, ret);
+		pairs_raw_read(p, at, &b, ret);
 }
 
 /* Warns about a followed stack's variable that seems to override an env_file, but does not. */

@@ -8,7 +8,7 @@
 #include "base/limits/compose.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
-#include "model/compose/interpolate.h"
+#include "model/compose/env_file.h"
 #include "model/compose/stack_impl.h"
 #include "model/compose/yaml.h"
 
@@ -96,7 +96,7 @@ static bool uses_spread(const struct source_maker *m, const struct compose_used_
 	if (f->uses & COMPOSE_USE_PAIRS)
 		least = COMPOSE_USE_SPEC;
 	text_get(f, &text);
-	compose_env_split(buf_text(&text), &all);
+	(void)compose_env_split("", buf_text(&text), m->p->in->syntax, &all, NULL);
 	for (size_t i = all.n; i-- > 0;) {
 		unsigned uses =
 			least |
@@ -119,7 +119,7 @@ static void variables_filter(const struct source_maker *m, const struct compose_
 
 	if (!whole)
 		(void)buf_adds(ret, "# " COMPOSE_WITHHELD "\n");
-	compose_env_split(text, &all);
+	(void)compose_env_split("", text, m->p->in->syntax, &all, NULL);
 	LIST_EACH (a, &all) {
 		bool withheld = variable_is_withheld(m, a->name, f->vars);
 
@@ -202,7 +202,8 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 	const struct source_maker m = {p, s, secrets == SOURCE_WITH_SECRETS};
 
 	*ret = (struct compose_source){.directory = xstrdup(directory),
-				       .built = p->in->builds >= COMPOSE_BUILDS_READ};
+				       .built = p->in->builds >= COMPOSE_BUILDS_READ,
+				       .earlier_syntax = p->needs_earlier_syntax};
 	for (bool changed = true; changed;) {
 		changed = false;
 		LIST_EACH (f, &p->used_files)

@@ -391,7 +391,7 @@ static int span_order(const void *a, const void *b)
 void compose_yaml_replace(const char *text, struct compose_span *spans, size_t n, const char *word,
 			  struct buf *ret)
 {
-	struct cursor c = {text + (strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0), 1, 1};
+	struct cursor c = {text, 1, 1};
 
 	if (n)
 		qsort(spans, n, sizeof *spans, span_order);

@@ -10,8 +10,9 @@
 #include "base/limits/swarm/acme.h"
 #include "base/parse.h"
 #include "base/str.h"
+#include "base/text/encoding.h"
+#include "base/text/lines.h"
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 const char *dns_zones_find(const struct strs *entries, const char *host, const char **ret_secret)
@@ -134,7 +135,7 @@ static const char **key_value(const struct key *k, struct dns_credentials *c)
 }
 
 /* Removes surrounding white space and quotation marks in place. */
-static char *text_trim(char *text)
+static char *word_trim(char *text)
 {
 	char *end = text + strlen(text);
 
@@ -150,30 +151,31 @@ static char *text_trim(char *text)
 	return text;
 }
 
-/* Cuts off the next line, and returns it without its comment. No valid value contains '#'. */
-static char *line_take(char **rest)
+/* Terminates the current line of `text`, and cuts off its comment. No valid value contains '#'. */
+static char *line_take(char *text, struct text_lines *l)
 {
-	const char *end = strpbrk(*rest, "\r\n");
-	bool has_crlf = end && str_has_prefix(end, "\r\n");
-	char *line = strsep(rest, has_crlf ? "\n" : "\r\n");
+	char *line;
 
+	text_line_trim(l);
+	line = text + (l->line - text);
+	line[l->n] = '\0';
+	if (str_has_prefix(line, "export "))
+		line += strlen("export ");
 	for (char *p = line; *p; p++)
 		if (*p == '#' && (p == line || isspace((unsigned char)p[-1]))) {
 			*p = '\0';
 			break;
 		}
-	return text_trim(line);
+	return word_trim(line);
 }
 
-static int provider_set(struct dns_credentials *c, const char *name, const char *value,
-			struct err *e)
+static int provider_set(struct dns_credentials *c, const char *value, struct err *e)
 {
 	for (c->provider = 0; c->provider < ARRAY_LEN(providers); c->provider++)
-		if (strcasecmp(name, "provider") == 0 &&
-		    strcasecmp(value, providers[c->provider].name) == 0)
+		if (strcasecmp(value, providers[c->provider].name) == 0)
 			return 0;
 	return err_set(e, -EINVAL,
-		       "it must begin with the line provider=cloudflare, provider=acme-dns or "
+		       "it must have the line provider=cloudflare, provider=acme-dns or "
 		       "provider=rfc2136");
 }
 
@@ -200,35 +202,50 @@ static int key_set(struct dns_credentials *c, const char *name, char *value, str
 	return err_set(e, -EINVAL, "expected KEY=VALUE with %s", providers[c->provider].keys);
 }
 
-int dns_credentials_read(const struct bytes *data, struct dns_credentials *ret, struct err *e)
-{
-	bool begun = false;
-	char *rest;
+struct setting {
+	char *name, *value;
+	size_t line;
+};
 
-	ret->text = secret_buf_make(LIMIT_ACME_DNS_SECRET);
-	if (buf_add(&ret->text, data->p, data->n) < 0 || strlen(ret->text.p) != data->n)
-		return err_set(e, -EINVAL, "it must be text in UTF-8 of at most %d bytes",
-			       LIMIT_ACME_DNS_SECRET);
-	rest = ret->text.p;
-	if (str_has_prefix(rest, BYTE_ORDER_MARK))
-		rest += strlen(BYTE_ORDER_MARK);
-	for (unsigned number = 1; rest; number++) {
-		char *line = line_take(&rest);
-		char *name, *value;
+/* Reads the lines of `c->text`. The provider decides which other keys are valid. */
+static int settings_read(struct dns_credentials *c, struct err *e)
+{
+	LIST_OF(struct setting) all = {0};
+	const struct setting *provider = NULL;
+	int rc;
+
+	for (struct text_lines l = TEXT_LINES(c->text.p, c->text.len); text_line_next(&l);) {
+		char *line = line_take(c->text.p, &l), *name;
 
 		if (!*line)
 			continue;
-		name = text_trim(strsep(&line, "="));
-		value = line ? text_trim(line) : name + strlen(name);
-		if ((begun ? key_set(ret, name, value, e) : provider_set(ret, name, value, e)) <
-		    0) {
-			(void)err_wrap(e, "line %u", number);
-			return -EINVAL;
-		}
-		begun = true;
+		name = word_trim(strsep(&line, "="));
+		*LIST_ADD(&all) =
+			(struct setting){name, line ? word_trim(line) : strchr(name, 0), l.number};
 	}
-	if (!begun)
-		return provider_set(ret, "", "", e);
+	LIST_EACH (s, &all)
+		if (!provider && strcasecmp(s->name, "provider") == 0)
+			provider = s;
+	rc = provider_set(c, provider ? provider->value : "", e);
+	if (rc < 0 && provider)
+		(void)err_wrap(e, "line %zu", provider->line);
+	for (const struct setting *s = all.v; rc == 0 && s < all.v + all.n; s++)
+		if (s != provider && (rc = key_set(c, s->name, s->value, e)) < 0)
+			(void)err_wrap(e, "line %zu", s->line);
+	free(all.v);
+	return rc;
+}
+
+int dns_credentials_read(const struct bytes *data, struct dns_credentials *ret, struct err *e)
+{
+	auto_buf text = encoding_decoded(data->p, data->n);
+
+	ret->text = secret_buf_make(LIMIT_ACME_DNS_SECRET);
+	if (buf_adds(&ret->text, buf_text(&text)) < 0 || ret->text.len != text.len)
+		return err_set(e, -EINVAL, "it must be text in UTF-8 of at most %d bytes",
+			       LIMIT_ACME_DNS_SECRET);
+	if (settings_read(ret, e) < 0)
+		return -EINVAL;
 	for (const struct key *k = keys; k < keys + ARRAY_LEN(keys); k++) {
 		if (k->provider != ret->provider || *key_value(k, ret))
 			continue;

@@ -9,6 +9,8 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/routes.h"
+#include "base/text/encoding.h"
+#include "base/text/lines.h"
 
 #define DIGITS "0123456789"
 #define ALNUM DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -89,23 +91,21 @@ static int user_check(const char *line, const char *earlier, struct err *e)
 
 int route_users_parse(const struct bytes *file, struct bytes *ret, struct err *e)
 {
-	auto_buf text = BUF_SECRET(file->n + 1);
-	auto_buf users = BUF_SECRET(file->n + 1);
-	char *rest, *line;
+	auto_buf text = encoding_decoded(file->p, file->n);
+	auto_buf users = BUF_SECRET(text.len + 1);
 
-	if (file->n == 0 || memchr(file->p, '\0', file->n))
+	if (text.len == 0 || memchr(text.p, '\0', text.len))
 		return err_set(e, -EINVAL, "it is not a text with NAME:HASH lines");
-	(void)buf_add(&text, file->p, file->n);
-	rest = text.p;
-	for (unsigned number = 1; (line = strsep(&rest, "\n")); number++) {
-		size_t n = strlen(line);
+	for (struct text_lines l = TEXT_LINES(text.p, text.len); text_line_next(&l);) {
+		char *line;
 
-		if (n && line[n - 1] == '\r')
-			line[n - 1] = '\0';
-		if (!line[0] || line[0] == '#')
+		text_line_trim(&l);
+		if (!l.n || *l.line == '#')
 			continue;
+		line = text.p + (l.line - text.p);
+		line[l.n] = '\0';
 		if (user_check(line, buf_text(&users), e) < 0) {
-			(void)err_wrap(e, "line %u", number);
+			(void)err_wrap(e, "line %zu", l.number);
 			return -EINVAL;
 		}
 		(void)buf_adds(&users, line);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "model/value/labels.h"
+#include "model/value/lifetime.h"
 
 #define RUN_ONCE "run-once"
 
@@ -45,13 +46,13 @@ static int missed_read(const char *text, struct schedule *ret, struct err *e)
 	if (strcmp(text, RUN_ONCE) == 0)
 		return 0;
 	if (strncmp(text, RUN_ONCE "=", strlen(RUN_ONCE "=")) == 0 &&
-	    duration_parse(text + strlen(RUN_ONCE "="), &ret->missed_within) == 0 &&
+	    duration_parse_with_days(text + strlen(RUN_ONCE "="), &ret->missed_within) == 0 &&
 	    ret->missed_within >= SCHEDULE_LATE_NS)
 		return 0;
 	return err_set(e, -EINVAL,
 		       "label " SCHEDULE_MISSED_LABEL
 		       ": \"%.40s\" is not skip, run-once or run-once=DURATION (1m "
-		       "or longer)",
+		       "or longer, in " DURATION_SYNTAX ")",
 		       text);
 }
 

@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "base/text/base64.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/text/utf8.h"
 #include "model/value/image_ref.h"
 #include "model/value/lifetime.h"
@@ -19,8 +20,8 @@
 #define BRANCH_VARIABLE "SHOAL_GIT_BRANCH"
 #define SLUG_SUFFIX "_SLUG"
 #define SLUG_BYTES 63 /* of a label in a host name (RFC 1035, section 2.3.4) */
-#define SPACES " \t\r\n"
 #define REDACTED "***"
+#define REDACTED_WORD 3 /* a value of at most this many bytes is removed only as a whole word */
 #define REDACTED_PART 8 /* a part of a value is removed if it has this many bytes */
 
 /* ---- Validation ---- */
@@ -218,28 +219,24 @@ void follow_names_set(const char *stack, const char *branch, struct strmap *vari
 		name_set(variables, BRANCH_VARIABLE, branch);
 }
 
-static int content_decode(struct bytes content, struct buf *ret)
-{
-	*ret = BUF_SECRET(2 * content.n + 1); /* UTF-16 fits */
-	if (content.n)
-		(void)buf_add(ret, content.p, content.n);
-	return encoding_to_utf8("", ret, NULL);
-}
-
 int follow_variable_set(struct strmap *variables, const char *name, struct bytes content,
 			struct err *e)
 {
-	auto_buf text = BUF_INIT(0);
-	size_t line;
+	auto_buf text = encoding_decoded(content.p, content.n);
+	struct text_lines l;
 
-	if (content_decode(content, &text) < 0)
+	if (encoding_to_utf8("", &text, NULL) < 0)
 		return err_set(e, -EINVAL,
 			       "the secret of variable %.64s is not text; encode it as UTF-8, or "
 			       "mount it as a file",
 			       name);
-	line = strcspn(buf_text(&text), "\r\n");
-	if (line < text.len && line + strspn(text.p + line, SPACES) == text.len)
-		buf_cut(&text, line);
+	l = TEXT_LINES(buf_text(&text), text.len);
+	if (text_line_next(&l)) { /* a value of one line loses its line end, but keeps its spaces */
+		size_t rest = (size_t)(l.end - l.rest);
+
+		text_trim(&l.rest, &rest);
+		buf_cut(&text, rest ? text.len : l.n);
+	}
 	strmap_set(variables, name, buf_text(&text));
 	return 0;
 }
@@ -247,16 +244,14 @@ int follow_variable_set(struct strmap *variables, const char *name, struct bytes
 int follow_login_set(struct strmap *logins, const char *registry, struct bytes content,
 		     struct err *e)
 {
-	auto_buf text = BUF_INIT(0), json = BUF_SECRET(SIZE_MAX);
-	bool decoded = content_decode(content, &text) == 0;
-	const char *user = buf_text(&text) + strspn(buf_text(&text), SPACES);
-	size_t n = strlen(user), colon = strcspn(user, ":={\"'" SPACES);
+	auto_buf text = encoding_decoded(content.p, content.n), json = BUF_SECRET(SIZE_MAX);
+	bool decoded = text_value_read("", &text, NULL) == 0;
+	const char *user = buf_text(&text);
+	size_t n = text.len, colon = strcspn(user, ":={\"' \t");
 	char *header;
 
-	while (n && strchr(SPACES, user[n - 1]))
-		n--;
 	if (!decoded || !colon || colon + 1 >= n || user[colon] != ':' ||
-	    isspace((unsigned char)user[colon + 1]) || strcspn(user, "\r\n") < n)
+	    isspace((unsigned char)user[colon + 1]))
 		return err_set(e, -EINVAL,
 			       "the secret of the login for %.80s must contain one line, "
 			       "USER:PASSWORD, without quotes or spaces around them",
@@ -281,7 +276,52 @@ void follow_values_done(struct strmap *values)
 	strmap_done(values);
 }
 
+static void template_escape(char **text, const struct strmap *variables, const struct strs *names)
+{
+	const size_t n = strlen(*text);
+	auto_free bool *secret = NULL;
+	struct buf escaped = BUF_INIT(SIZE_MAX);
+
+	if (!strstr(*text, "{{"))
+		return;
+	secret = xcalloc(n + 1, sizeof *secret);
+	STRS_EACH (name, names) {
+		const char *value = str_or_empty(strmap_get(variables, name));
+
+		for (const char *at = *text; strstr(value, "{{") && (at = strstr(at, value));
+		     at += strlen(value))
+			memset(secret + (at - *text), true, strlen(value));
+	}
+	for (size_t i = 0; i < n; i++) {
+		if (secret[i] && str_has_prefix(*text + i, "{{")) {
+			(void)buf_adds(&escaped, "{{\"{{\"}}");
+			i++;
+		} else {
+			(void)buf_addc(&escaped, (*text)[i]);
+		}
+	}
+	free(*text);
+	*text = buf_take(&escaped);
+}
+
+void follow_templates_escape(struct container_spec *c, const struct strmap *variables,
+			     const struct strs *names)
+{
+	for (size_t i = 0; i < c->env.n; i++)
+		template_escape(&c->env.v[i], variables, names);
+	LIST_EACH (m, &c->mounts)
+		if (m->volume && m->volume->driver)
+			LIST_EACH (option, &m->volume->driver->options)
+				template_escape(&option->value, variables, names);
+}
+
 /* ---- Messages ---- */
+
+static bool is_within_word(const char *text, size_t start, size_t n)
+{
+	return (start && isalnum((unsigned char)text[start - 1])) ||
+	       isalnum((unsigned char)text[start + n]);
+}
 
 char *follow_message_redact(const char *message, const struct strmap *variables,
 			    const struct strs *names)
@@ -298,7 +338,8 @@ char *follow_message_redact(const char *message, const struct strmap *variables,
 		const size_t length = strlen(value), part = MIN_OF(length, REDACTED_PART);
 
 		for (size_t i = 0; part && i + part <= n; i++)
-			if (memmem(value, length, message + i, part))
+			if (memmem(value, length, message + i, part) &&
+			    (length > REDACTED_WORD || !is_within_word(message, i, part)))
 				memset(hidden + i, true, part);
 	}
 	for (size_t i = 0; i < n; i++)

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "model/swarm/stack_follow.h"
+#include "model/swarm/task_spec.h"
 
 #define FOLLOW_UPDATE_FEATURE "changing single settings of a followed stack"
 #define FOLLOW_RETRY_FEATURE "retrying a commit"
@@ -29,7 +30,13 @@ int follow_variable_set(struct strmap *variables, const char *name, struct bytes
 /* Sets a registry's X-Registry-Auth header from a secret that contains USER:PASSWORD. */
 int follow_login_set(struct strmap *logins, const char *registry, struct bytes content,
 		     struct err *e);
-/* Wipes the values that these two have set, and frees the map. */
+/*
+ * Keeps the values of the variables in `names` from being expanded as templates, in a container's
+ * environment and its volumes' options.
+ */
+void follow_templates_escape(struct container_spec *c, const struct strmap *variables,
+			     const struct strs *names);
+/* Wipes the variables or logins, and frees the map. */
 void follow_values_done(struct strmap *values);
 
 /*

@@ -13,12 +13,12 @@
 #include "base/limits/swarm/git.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/text/utf8.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define PATH_CHARACTERS NAME_CHARACTERS "/~+=,"
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define PEM_DASHES "-----"
 #define TOKEN_USER "x-access-token:"
 #define BITBUCKET_HOST "bitbucket.org"
@@ -126,19 +126,10 @@ bool git_is_object_id(const char *text, size_t n)
 /* Appends the lines between `at` and `end` that are neither empty nor comments, trimmed. */
 static void lines_add(struct buf *b, const char *at, const char *end)
 {
-	while (at < end) {
-		size_t n = MIN_OF(strcspn(at, "\r\n"), (size_t)(end - at));
-		const char *first = at, *last = at + n;
-
-		at = last + 1;
-		if (str_has_prefix(first, BYTE_ORDER_MARK))
-			first += strlen(BYTE_ORDER_MARK);
-		while (first < last && isspace((unsigned char)*first))
-			first++;
-		while (first < last && isspace((unsigned char)last[-1]))
-			last--;
-		if (first < last && *first != '#')
-			(void)buf_addf(b, "%.*s\n", (int)(last - first), first);
+	for (struct text_lines l = TEXT_LINES(at, (size_t)(end - at)); text_line_next(&l);) {
+		text_line_trim(&l);
+		if (l.n && *l.line != '#')
+			(void)buf_addf(b, "%.*s\n", (int)l.n, l.line);
 	}
 }
 

@@ -19,8 +19,11 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/str.h"
+#include "base/text/lines.h"
 #include "base/text/typo.h"
 #include "model/value/features.h"
+#include "model/value/lifetime.h"
 #include "model/value/route_label.h"
 
 #undef LABEL_ROW
@@ -178,7 +181,7 @@ static int64_t label_parse(const struct label *l, const char *text)
 	case LABEL_DURATION:
 		if (l->choices[0] && strcmp(text, l->choices[0]) == 0) /* its word for none */
 			return 0;
-		if (duration_parse(text, &n) < 0)
+		if (duration_parse_with_days(text, &n) < 0)
 			return -1;
 		break;
 	}
@@ -188,14 +191,19 @@ static int64_t label_parse(const struct label *l, const char *text)
 static int value_error(const struct label *l, const char *text, struct err *e)
 {
 	auto_free char *values = label_values(l);
+	const char *syntax = l->type == LABEL_DURATION && duration_parse_with_days(
+								  text, &(int64_t){0}) == -EINVAL
+				     ? "; write " DURATION_SYNTAX
+				     : "";
 
 	if (l->must_be)
-		return err_set(e, -EINVAL, "the %s %s must be %s, not \"%.60s\"",
-			       scope_names[l->scope], l->name, l->must_be, text);
+		return err_set(e, -EINVAL, "the %s %s must be %s, not \"%.60s\"%s",
+			       scope_names[l->scope], l->name, l->must_be, text, syntax);
 	if (l->type == LABEL_CHOICE)
 		return err_set(e, -EINVAL, "label %s: \"%.60s\" is not valid: use %s", l->name,
 			       text, values);
-	return err_set(e, -EINVAL, "label %s: \"%.60s\" is not %s", l->name, text, values);
+	return err_set(e, -EINVAL, "label %s: \"%.60s\" is not %s%s", l->name, text, values,
+		       syntax);
 }
 
 const char *label_text(const struct strmap *labels, const char *name)
@@ -279,12 +287,35 @@ static int label_check(const struct strmap *labels, const struct strmap_entry *e
 	return 0;
 }
 
+/* Makes one line of a value that YAML has folded, or written as a block. Commands keep theirs. */
+static void lines_join(const struct label *l, char **value)
+{
+	static const char *const verbatim[] = {BACKUP_COMMAND_LABEL, VERIFY_COMMAND_LABEL,
+					       READY_CMD_LABEL,      STICKY_RESET_LABEL,
+					       CANARY_PROMOTE_LABEL, NULL};
+	struct text_lines lines = TEXT_LINES(*value, strlen(*value));
+	struct buf joined = BUF_INIT(SIZE_MAX / 2);
+
+	if (!strchr(*value, '\n') || str_is_one_of(l->name, verbatim))
+		return;
+	while (text_line_next(&lines)) {
+		text_line_trim(&lines);
+		if (lines.n)
+			(void)buf_addf(&joined, "%s%.*s", joined.len ? " " : "", (int)lines.n,
+				       lines.line);
+	}
+	free(*value);
+	*value = buf_take(&joined);
+}
+
 void labels_normalize(struct strmap *labels)
 {
 	LIST_EACH (entry, labels) {
 		const struct label *l = label_find(entry->key);
 		bool value;
 
+		if (l)
+			lines_join(l, &entry->value);
 		/* Single characters may be other values. */
 		if (l &&
 		    (strcmp(str_or_empty(l->by_default), "false") == 0 ||

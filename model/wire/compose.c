@@ -45,6 +45,7 @@ static const struct field compose_source_fields[] = {
 	FIELD_BOOL(T, 0, ship_files, "ShipFiles", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, shipped, "Shipped", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, states, "RelativeSources", FIELD_OMIT),
+	FIELD_BOOL(T, 0, earlier_syntax, "EarlierSyntax", FIELD_OMIT),
 	/* These two must be last. */
 	FIELD_PTR(T, 0, checkout, "Checkout", FIELD_OMIT, compose_checkout),
 	FIELD_PTR(T, 0, packed, "Packed", FIELD_OMIT, compose_packed),
@@ -58,6 +59,40 @@ const struct table compose_reader_input_table = {.name = "compose_reader_input",
 						 .fields = compose_source_fields,
 						 .n_fields = ARRAY_LEN(compose_source_fields),
 						 .size = sizeof(struct compose_source)};
+
+/* A stored source begins with this unless its syntax is the earlier one, or does not matter. */
+#define CURRENT_SYNTAX_START "{\"Syntax\":2,"
+
+static bool source_may_have_variables(const struct compose_source *s)
+{
+	return s->binary_files.n || s->files.n > 1 ||
+	       (s->files.n && strchr(s->files.v[0].value, '$'));
+}
+
+int compose_source_store(const struct compose_source *s, struct buf *ret)
+{
+	bool is_marked = !s->earlier_syntax && source_may_have_variables(s);
+	struct compose_source plain = *s; /* shallow copy */
+	auto_buf json = BUF_INIT(ret->max);
+
+	plain.earlier_syntax = false;
+	if (json_write(&compose_source_table, &plain, &json) < 0)
+		return -EMSGSIZE;
+	(void)buf_adds(ret, is_marked ? CURRENT_SYNTAX_START : "{");
+	return buf_adds(ret, json.p + 1);
+}
+
+int compose_source_load(const struct bytes *stored, struct compose_source *ret, struct err *e)
+{
+	const size_t n = strlen(CURRENT_SYNTAX_START);
+	int rc = json_read(&compose_source_table, (const char *)stored->p, stored->n, ret, e);
+
+	if (rc == 0)
+		ret->earlier_syntax =
+			source_may_have_variables(ret) &&
+			(stored->n < n || memcmp(stored->p, CURRENT_SYNTAX_START, n) != 0);
+	return rc;
+}
 
 #define T struct compose_message
 static const struct field compose_message_fields[] = {

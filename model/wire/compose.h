@@ -52,11 +52,17 @@ struct compose_source {
 	struct strmap shipped; /* by path, the digests of archives that a manager has already */
 	struct strmap states;  /* by path, one of relative_state_names; it is not stored */
 	bool built;            /* the client builds the images of the `build` sections */
+	bool earlier_syntax;   /* its variables are read in COMPOSE_SYNTAX_EARLIER */
 	struct compose_checkout *checkout; /* borrowed; may be NULL */
 	struct compose_packed *packed;     /* likewise */
 };
 /* Only the second has `checkout` and `packed`, which are not a part of the API. */
 extern const struct table compose_source_table, compose_reader_input_table;
+
+/* Appends a source as a version stores it. Returns 0 or -EMSGSIZE. */
+int compose_source_store(const struct compose_source *s, struct buf *ret);
+/* Fills the zeroed `ret` from a stored source of any release. */
+int compose_source_load(const struct bytes *stored, struct compose_source *ret, struct err *e);
 
 /* Adds a file: to `files` if it is UTF-8 without NUL bytes, and otherwise to `binary_files`. */
 void compose_source_add(struct compose_source *s, const char *path, const void *p, size_t n);

@@ -14,3 +14,4 @@
 #define ERROR_CODE_UNAUTHENTICATED "unauthenticated" /* the credentials are missing or invalid */
 #define ERROR_CODE_COMPOSE_READER "compose-reader"   /* shoal-compose is missing, busy or failed */
 #define ERROR_CODE_LOGS_UNSURE "logs-unsure"         /* an unavailable node may have the logs */
+#define ERROR_CODE_WRONG_PASSWORD "wrong-password"   /* it does not open the backup repository */

@@ -345,6 +345,14 @@ static void images_resolve(struct commit_deploy *d)
 		rotation_default(secret);
 	LIST_EACH (config, &c->reading.configs)
 		rotation_default(config);
+	LIST_EACH (s, &c->reading.services)
+		if (s->task.container)
+			follow_templates_escape(s->task.container, &d->source.variables,
+						&d->secret_variables);
+	LIST_EACH (s, &c->reading.one_shots)
+		if (s->task.container)
+			follow_templates_escape(s->task.container, &d->source.variables,
+						&d->secret_variables);
 	STRS_EACH (name, &d->secret_variables) /* the version stores this source */
 		if (strmap_get(&c->reading.source.variables, name))
 			strmap_set(&c->reading.source.variables, name, COMPOSE_WITHHELD);

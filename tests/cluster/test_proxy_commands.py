@@ -75,7 +75,7 @@ def test_enable_keeps_the_settings_that_it_is_not_given(swarm, tmp_path):
     shown, audit = proxy(swarm, "inspect").stdout, shoal(swarm, "m1", "audit")
     assert "UIHost" not in shown and [n["State"] for n in json.loads(shown)["Nodes"]] == ["running"] * 2
     assert "ProxyDisable" in audit and f"enabled, web UI at {UI}" in audit and "c2VjcmV0a2V5" not in shown + audit
-    assert "cannot read --acme-ca" in proxy(swarm, "enable", "--acme-ca", tmp_path / "absent").stderr
+    assert "invalid --acme-ca: cannot read" in proxy(swarm, "enable", "--acme-ca", tmp_path / "absent").stderr
     assert "65535" in proxy(swarm, "enable", "--http-port", str(2**32 + 80)).stderr
 
 

@@ -110,6 +110,8 @@ def create_stack(page):
     assert value(page) == "services:\n  db:\n  x"
     wrong = STACK.replace("init:", "innit:").replace("replicas: 1", "replicas: many")
     paste(page, wrong)
+    press(page, "Show plan")
+    page.sees("the variable GREETING is not set")
     add_row(page, "variable", "GREETING", "hello")
     add_row(page, "secret file", "password.txt", "s3cret,")
     page.act("Add file", "Add", "./site.conf")

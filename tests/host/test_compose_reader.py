@@ -112,8 +112,9 @@ def test_a_bad_source_is_refused(message, text, files):
 ], ids=range(13))
 def test_a_stored_source_lacks_secret_values_and_gives_the_same_stack(secrets, files, variables, newline):
     text = f"{WEB}    hostname: h${{TAG:-}}\n{secrets}\nconfigs: {{c: {{content: public}}}}\n"
-    first = read(text.replace("\n", newline), {k: v.replace("\n", newline) for k, v in files.items()},
-                 Variables=variables)
+    files = {name: content if name == ".env" and newline == "\r" else content.replace("\n", newline)
+             for name, content in files.items()}  # Only YAML has CR for a line end.
+    first = read(text.replace("\n", newline), files, Variables=variables)
     assert first["Errors"] == [] and b"hunter2" in base64.b64decode(first["Secrets"][0]["Data"])
     assert "hunter2" not in json.dumps(first["Source"])
     again = read_source(first["Source"])

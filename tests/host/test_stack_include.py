@@ -42,7 +42,7 @@ def test_the_long_form_merges_files_and_chooses_directory_and_variables(config):
 
 def test_a_file_can_be_included_twice_and_extended(config):
     out = config({"c.yml": "include: [a/c.yml, db/c.yml]\nservices: {copy: {extends: db}}",
-                  "a/c.yml": "include: [../db/c.yml]", "db/c.yml": DB})
+                  "a/c.yml": "include: [../db/c.yml]", "db/c.yml": DB, ".env": "A=1\nB=2"})
     assert out.count("@/db/d:/d") == 2
 
 
@@ -63,5 +63,5 @@ def test_errors_name_their_cause(config, text, message):
     assert message in config({"c.yml": text, "db/c.yml": DB}, code=1)
 
 
-def test_an_env_file_can_have_cr_line_ends(config):
-    assert "image: db:12 " in config({"c.yml": DB, ".env": "# comment\rA=1\rB='2'\r"})
+def test_an_env_file_with_cr_line_ends_is_refused(config):
+    assert ".env:1: the lines end with CR alone" in config({"c.yml": DB, ".env": "# comment\rA=1\rB='2'\r"}, code=1)

@@ -181,7 +181,8 @@ def aligned(kept):
 
 def run(argv, cwd):
     return subprocess.run(argv, cwd=cwd, capture_output=True, text=True, timeout=60, check=False,
-                          env={"PATH": "/usr/bin:/bin", "TAG": "7", "EMPTY": "", "HOME": "/root"})
+                          # `docker stack config` writes the $x of an env_file without escaping it.
+                          env={"PATH": "/usr/bin:/bin", "TAG": "7", "EMPTY": "", "HOME": "/root", "x": ""})
 
 
 def differences(a, b, path=""):

@@ -39,7 +39,7 @@ ROOMS = {
         ".": [],
         "text": ["."],
         "time": ["."],
-        "crypt": ["."],
+        "crypt": [".", "text"],
         "db": ["."],
         "nss": ["."],
         "http": [".", "crypt", "nss"],

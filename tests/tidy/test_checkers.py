@@ -59,10 +59,10 @@ def test_private_state_of_libraft_is_reported_outside_its_file(tmp_path, code):
 
 
 def test_rooms_of_a_floor(tmp_path):
-    for name in ("buf.h", "text/utf8.h", "crypt/tls.h", "attic/x.h"):
+    for name in ("buf.h", "time/zone.h", "crypt/tls.h", "attic/x.h"):
         write(tmp_path, f"base/{name}", "")
-    write(tmp_path, "base/crypt/tls.c", '#include "base/buf.h"\n#include "base/text/utf8.h"\n')
-    one(floors.upward(tmp_path), "base/crypt/tls.c:2", "from the module crypt to text")
+    write(tmp_path, "base/crypt/tls.c", '#include "base/buf.h"\n#include "base/time/zone.h"\n')
+    one(floors.upward(tmp_path), "base/crypt/tls.c:2", "from the module crypt to time")
     write(tmp_path, "base/crypt/tls.c", "")
     write(tmp_path, "base/attic/x.c", '#include "base/buf.h"\n')
     one(floors.upward(tmp_path), "from the module attic")

@@ -1,7 +1,7 @@
 // The objects of the routes under /stacks. This file is only for the type checker.
 
 interface Source { ComposeFiles: string[]; Files: Labels; BinaryFiles: Labels; Variables: Labels; Profiles: string[]; Directory?: string;
-  Built?: boolean; Shipped: Labels }
+  Built?: boolean; EarlierSyntax?: boolean; Shipped: Labels }
 interface Finding { File?: string; Line?: number; Column?: number; Message: string; warning?: boolean }
 interface StackObject { Kind: string; Name: string; ID?: string; Action?: string }
 interface StackSummary { Name: string; Version?: number; UpdatedAt?: string; Services?: number; RunningTasks?: number; DesiredTasks?: number; Expiry?: StackExpiry }

@@ -8,6 +8,7 @@
  * Input: Compose files
  * Runs in: `shoal-compose`, without privileges, files or network; `shoal`
  * Covers: model/compose/yaml.c model/compose/interpolate.c
+ * Covers: model/compose/env_file.c model/compose/env_file_earlier.c model/compose/variables.c
  * Covers: model/compose/merge.c model/compose/project.c
  * Covers: model/compose/values.c model/compose/stack.c
  * Covers: model/compose/service.c model/compose/service_build.c
@@ -126,6 +127,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				   .builds =
 					   (enum compose_builds)(size % (COMPOSE_BUILDS_DONE + 1)),
 				   .keeps_secrets = size % 3 == 0,
+				   .syntax = (enum compose_syntax)(size % 7 == 0),
 				   .read = input_read,
 				   .ship = input_ship,
 				   .ships = size % 5 == 1,

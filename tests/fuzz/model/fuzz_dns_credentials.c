@@ -3,7 +3,7 @@
  *
  * Input: The credentials of a DNS provider
  * Runs in: `shoald`, as root
- * Covers: model/proxy/acme_dns.c:dns_credentials_*,key_*,provider_*,text_*,line_*,is_*
+ * Covers: model/proxy/acme_dns.c:dns_credentials_*,key_*,provider_*,word_*,settings_*,line_*,is_*
  */
 #include <assert.h>
 #include <string.h>

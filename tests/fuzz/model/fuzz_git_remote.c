@@ -5,7 +5,7 @@
  * Input: The URL, branch and credential of a followed repository
  * Runs in: `shoald`, as root
  * Covers: model/value/git_remote.c
- * Covers: model/swarm/follow_settings.c:follow_variable_set,follow_login_set,content_*,name_set
+ * Covers: model/swarm/follow_settings.c:follow_variable_set,follow_login_set,name_set
  */
 #include "fuzz/input.h"
 #include "model/swarm/follow_settings.h"

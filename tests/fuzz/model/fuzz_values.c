@@ -9,7 +9,7 @@
  * Runs in: `shoald`, as root; `shoal`
  * Covers: base/addr.c:*_parse base/parse.c base/signal.c base/id.c:hex_decode
  * Covers: base/log.c:log_level_parse base/stream/stream_address.c:*_parse base/text/base64.c
- * Covers: base/text/encoding.c base/text/pattern.c base/text/utf8.c
+ * Covers: base/text/encoding.c base/text/lines.c base/text/pattern.c base/text/utf8.c
  * Covers: model/value/token.c:*_parse,*_format,*_decode model/value/generic.c:*_parse
  * Covers: model/value/external_ca.c model/swarm/grant.c model/netpolicy/netpolicy.c:*_parse
  * Covers: model/host/userns.c:*_parse model/wire/trace.c:*_parse model/wire/publish_on.c:*_parse
@@ -34,6 +34,7 @@
 #include "base/stream/stream_impl.h"
 #include "base/text/base64.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/text/pattern.h"
 #include "base/text/utf8.h"
 #include "builder/cache/cache_impl.h"
@@ -143,6 +144,10 @@ static void encoding_try(const char *text)
 	if (fuzz_accepted(encoding_to_utf8("file", &file, &e), &e))
 		assert(strlen(buf_text(&file)) == file.len &&
 		       utf8_is_valid(buf_text(&file), file.len));
+	assert(text_length_without_end(text, len) <= len);
+	(void)fuzz_accepted(text_lines_docker("file", text, len, &(struct text_lines){0}, &e), &e);
+	if (fuzz_accepted(text_value_read("file", &file, &e), &e))
+		assert(!strpbrk(buf_text(&file), "\r\n"));
 }
 
 static void token_try(const char *text)

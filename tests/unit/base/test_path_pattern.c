@@ -112,7 +112,6 @@ static void test_files_as_editors_save_them(void **state)
 		size_t n;
 	} files[] = {
 		TEXT("x\r\n!y\r\n"),
-		TEXT("x\r!y\r"),
 		TEXT("\xef\xbb\xbf# comment\nx\n\n!y"),
 		TEXT("# caf\xe9\n\tx\xc2\xa0\n!y \n"),
 		TEXT("\xff\xfex\0\r\0\n\0!\0y\0"),
@@ -129,6 +128,8 @@ static void test_files_as_editors_save_them(void **state)
 		assert_string_equal(list.v[0], "x");
 		assert_string_equal(list.v[1], "!y");
 	}
+	/* Docker would take it for one pattern, and send the files that it should exclude. */
+	assert_int_equal(ignore_file_parse("f", "x\ry\r", 4, &(struct strs){0}, NULL), -EINVAL);
 }
 
 static void test_errors_name_the_line(void **state)

@@ -97,8 +97,8 @@ static void invalid_credentials_are_refused_without_quoting_them(void **state)
 {
 	auto_free char *huge = xasprintf(TOKEN "%0*d", LIMIT_ACME_DNS_SECRET, 0);
 	const char *const cases[][2] = {
-		{"hunter2", "line 1: it must begin with the line provider="},
-		{"# hunter2", "must begin with"},
+		{"hunter2", "it must have the line provider="},
+		{"# c\nprovider=hunter2", "line 2: it must have the line provider="},
 		{"provider=cloudflare", "lacks token="},
 		{"provider=cloudflare\nhunter2", "line 2: expected KEY=VALUE with token or url"},
 		{TOKEN "\ntoken=hunter2", "line 3: token is set twice"},

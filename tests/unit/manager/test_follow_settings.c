@@ -1,6 +1,7 @@
 /*
  * Tests of a followed stack's variables, logins and expiry, and of who may change them.
  */
+#include "model/service/placeholder.h"
 #include "unit/manager/stack_rig.h"
 
 #include "base/clock.h"
@@ -170,8 +171,27 @@ static void a_message_loses_values_and_their_longer_parts(void **state)
 	LIST_EACH (at, &v)
 		strs_add(&names, at->key);
 	strmap_set(&v, "PUBLIC", "port");
-	text = follow_message_redact("port \"0123456789\", pw, 89abcdef", &v, &names);
-	assert_string_equal(text, "port \"***\", ***, ***");
+	text = follow_message_redact("port \"0123456789\", pw, 89abcdef, upward", &v, &names);
+	assert_string_equal(text, "port \"***\", ***, ***, upward");
+}
+
+static void the_value_of_a_secret_variable_is_no_template(void **state)
+{
+	const struct placeholders values = {.slot = 3};
+	CLEANUP(strmap_done) struct strmap v = {0};
+	CLEANUP(strs_done) struct strs names = {0};
+	struct container_spec c = {0};
+	auto_free char *expanded = NULL;
+	struct err e = ERR_INIT;
+	size_t steps = 100;
+
+	strmap_set(&v, "PASSWORD", "a{{{b}}{{.Task.Slot}}");
+	strs_add(&names, "PASSWORD");
+	strs_add(&c.env, "URL=a{{{b}}{{.Task.Slot}}@db{{.Task.Slot}}");
+	follow_templates_escape(&c, &v, &names);
+	assert_ok(placeholders_expand_value(c.env.v[0], &values, &steps, &expanded, &e), &e);
+	assert_string_equal(expanded, "URL=a{{{b}}{{.Task.Slot}}@db3");
+	strs_done(&c.env);
 }
 
 /* ---- Settings ---- */
@@ -428,6 +448,7 @@ int main(void)
 		cmocka_unit_test(only_a_single_line_loses_its_line_end),
 		cmocka_unit_test(a_login_is_one_line_with_a_user_and_a_password),
 		cmocka_unit_test(a_message_loses_values_and_their_longer_parts),
+		cmocka_unit_test(the_value_of_a_secret_variable_is_no_template),
 		STACK_TEST(invalid_settings_are_refused_without_quoting_a_value),
 		STACK_TEST(settings_are_limited),
 		STACK_TEST(settings_need_their_feature_level),

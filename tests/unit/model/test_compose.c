@@ -369,24 +369,11 @@ static void variables(void **state)
 		auto_buf b = BUF_INIT(100);
 		struct err e = ERR_INIT;
 
-		assert_ok(compose_expand(rows[i][0], &env, NULL, &b, &e), &e);
+		assert_ok(compose_expand(rows[i][0], COMPOSE_SYNTAX_CURRENT, &env, NULL, &b, &e),
+			  &e);
 		assert_string_equal(buf_text(&b), rows[i][1]);
 	}
 	strmap_done(&env);
-}
-
-static void an_env_file_uses_its_latest_definition(void **state)
-{
-	char text[] = "A=1\nA=2\nB=$A\nTAG=8\nC=$TAG\n";
-	struct strmap env = {0}, got = {0};
-	struct err e = ERR_INIT;
-
-	strmap_set(&env, "TAG", "7");
-	assert_ok(compose_env_read(".env", text, &env, NULL, &got, &e), &e);
-	assert_string_equal(strmap_get(&got, "B"), "2");
-	assert_string_equal(strmap_get(&got, "C"), "7");
-	strmap_done(&env);
-	strmap_done(&got);
 }
 
 static void a_raw_env_file_is_taken_literally(void **state)
@@ -722,7 +709,6 @@ int main(void)
 		TEST(profiles_choose_services),
 		TEST(dot_env_is_below_the_environment),
 		TEST(variables),
-		TEST(an_env_file_uses_its_latest_definition),
 		TEST(a_raw_env_file_is_taken_literally),
 		TEST(the_sections_are_named_and_labelled),
 		TEST(the_nodes_own_network_has_no_aliases),

@@ -51,7 +51,8 @@ static void a_text(void **state)
 		while (value.len < LIMIT_COMPOSE_FILE / 2)
 			buf_addc(&value, 'v');
 		strmap_set(&env, "V", buf_text(&value));
-		assert_int_equal(compose_expand(extra ? "$V${V}x" : "$V$V", &env, NULL, &out, &e),
+		assert_int_equal(compose_expand(extra ? "$V${V}x" : "$V$V", COMPOSE_SYNTAX_CURRENT,
+						&env, NULL, &out, &e),
 				 extra ? -EMSGSIZE : 0);
 		strmap_done(&env);
 	}

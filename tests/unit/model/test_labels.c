@@ -168,13 +168,21 @@ static void the_number_of_warnings_is_limited(void **state)
 	strs_done(&warnings);
 }
 
-static void only_boolean_labels_are_put_in_lower_case(void **state)
+static void booleans_are_put_in_lower_case_and_lines_are_joined(void **state)
 {
 	static const char *const cases[][3] = {
-		{STICKY_LABEL, "True", "true"},     {ROTATE_LABEL, "FALSE", "false"},
-		{PROXY_LABEL, "TRUE", "true"},      {PROXY_LABEL, "1", "1"},
-		{STICKY_LABEL, "Prefer", "Prefer"}, {HTTP_HOST_LABEL, "True", "True"},
+		{STICKY_LABEL, "True", "true"},
+		{ROTATE_LABEL, "FALSE", "false"},
+		{PROXY_LABEL, "TRUE", "true"},
+		{PROXY_LABEL, "1", "1"},
+		{STICKY_LABEL, "Prefer", "Prefer"},
+		{HTTP_HOST_LABEL, "True", "True"},
 		{"traefik.enable", "True", "True"},
+		{HTTP_HOST_LABEL, "a.test,\r\n  b.test\n", "a.test, b.test"},
+		{BACKUP_LABEL, "0 3 * * *\n", "0 3 * * *"},
+		{STICKY_LABEL, "True\n", "true"},
+		{BACKUP_COMMAND_LABEL, "a\nb\n", "a\nb\n"},
+		{"traefik.rule", "a\n", "a\n"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -190,17 +198,40 @@ static void only_boolean_labels_are_put_in_lower_case(void **state)
 			assert_string_equal(l->by_default, "false");
 }
 
+static void a_duration_may_have_days_and_its_error_lists_the_units(void **state)
+{
+	static const struct {
+		const char *text;
+		int64_t hours; /* 0 if it is invalid */
+	} cases[] = {{"3d", 72},   {"1d12h", 36}, {"0.5d", 12}, {"24h", 24},
+		     {"24H", 0},   {"5 min", 0},  {"60", 0},    {"d", 0},
+		     {"1d-1h", 0}, {"1dd", 0},    {"1h1d", 0},  {"-1d", 0}};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		auto_labels labels = {0};
+		struct err e = ERR_INIT;
+		int64_t ns = 0;
+
+		strmap_set(&labels, IMAGE_FOLLOW_AGE_LABEL, cases[i].text);
+		(void)label_read(&labels, IMAGE_FOLLOW_AGE_LABEL, &ns, &e);
+		assert_int_equal(ns, cases[i].hours * 3600 * 1000000000);
+		assert_int_equal(strstr(e.msg, "the units d, h, m, s or ms") != NULL,
+				 !cases[i].hours);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(every_row_is_consistent),
 		TEST(values_are_parsed_by_type),
+		TEST(a_duration_may_have_days_and_its_error_lists_the_units),
 		TEST(an_absent_or_invalid_label_has_its_default),
 		TEST(only_an_active_label_needs_its_mode),
 		TEST(unknown_labels_are_refused_only_below_reserved_prefixes),
 		TEST(a_misspelt_label_gets_a_warning_with_the_nearest_name),
 		TEST(the_number_of_warnings_is_limited),
-		TEST(only_boolean_labels_are_put_in_lower_case),
+		TEST(booleans_are_put_in_lower_case_and_lines_are_joined),
 	};
 
 	return RUN_TESTS(tests);

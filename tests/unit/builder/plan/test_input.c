@@ -51,7 +51,6 @@ static void the_way_a_file_is_saved_does_not_matter(void **state)
 	auto_planning t = {0};
 
 	saved_as("", "\r\n", 0, 0);
-	saved_as("", "\r", 0, 0);
 	saved_as("\xef\xbb\xbf", "\n", 0, 0);
 	saved_as("\xff\xfe", "\r\n", 0, 1);
 	saved_as("\xfe\xff", "\n", 1, 0);
@@ -59,6 +58,8 @@ static void the_way_a_file_is_saved_does_not_matter(void **state)
 	same_plan(backtick, strlen(backtick));
 	assert_int_equal(plan_bytes(&t, "F\0R\0O\0M\0", 8), -EINVAL);
 	assert_non_null(strstr(t.e.msg, "save it as UTF-8"));
+	assert_int_equal(plan_bytes(&t, "FROM a\rRUN b\r", 13), -EINVAL);
+	assert_non_null(strstr(t.e.msg, "the lines end with CR alone"));
 }
 
 /* Returns `start` and `n` copies of `text`, with the copy's number for '@' and the last for '^'. */
