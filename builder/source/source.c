@@ -12,7 +12,6 @@
 #include "base/limits/build/source.h"
 #include "base/parse.h"
 #include "base/path/path_pattern.h"
-#include "base/tar/tar_extract.h"
 #include "builder/common/url.h"
 #include "builder/files/files.h"
 #include "builder/source/archive.h"
@@ -29,9 +28,8 @@
 struct build_sources {
 	const struct build_job *job;
 	struct build_dockerfile dockerfile;
-	char *dockerfile_path; /* of the file that was read, relative and clean; or NULL */
-	struct strs ignore;    /* the build context's patterns */
-	bool has_ignore;       /* they come from the Dockerfile's own ignore file */
+	struct strs ignore; /* the build context's patterns */
+	bool has_ignore;    /* they come from the Dockerfile's own ignore file */
 	struct source_tree *remote;
 
 	pthread_mutex_t lock;
@@ -59,7 +57,6 @@ void sources_free(struct build_sources *s)
 	source_tree_free(s->remote);
 	pthread_mutex_destroy(&s->lock);
 	strs_done(&s->ignore);
-	free(s->dockerfile_path);
 	free(s->dockerfile.name);
 	free(s->dockerfile.text);
 	free(s);
@@ -112,16 +109,13 @@ static int dockerfile_read(struct build_sources *s, const struct source_tree *t,
 {
 	CLEANUP(strs_done) struct strs names = {0};
 	auto_buf text = BUF_INIT(LIMIT_BUILD_DEFINITION);
-	const char *name = s->dockerfile.name, *found = name;
-	auto_buf clean = BUF_INIT(strlen(name));
+	const char *name = s->dockerfile.name;
 	bool classic = s->job->request->classic;
 	int rc = source_tree_read(t, name, &text, e);
 
 	dockerfile_names(name, &names);
-	if (rc == 0 && names.n > 2) {
-		found = names.v[2];
-		rc = source_tree_read(t, found, &text, e);
-	}
+	if (rc == 0 && names.n > 2)
+		rc = source_tree_read(t, names.v[2], &text, e);
 	if (rc == 0 && classic)
 		return err_set(e, -EINVAL, "Cannot locate specified Dockerfile: %s", name);
 	if (rc == 0)
@@ -131,10 +125,7 @@ static int dockerfile_read(struct build_sources *s, const struct source_tree *t,
 	if (rc < 0)
 		return rc;
 	dockerfile_set(s, &text);
-	(void)tar_path_clean(found, &clean);
-	s->dockerfile_path = buf_take(&clean);
-	/* BuildKit applies no ignore file to a repository. */
-	if (classic || git_url_is_context(str_or_empty(s->job->request->context)))
+	if (classic)
 		return 0;
 	rc = ignore_read(t, names.v[1], &s->ignore, e);
 	s->has_ignore = rc > 0;
@@ -215,41 +206,21 @@ static int remote_unshare(struct build_sources *s, struct err *e)
 	return files_copy_dir(&checkout->tree, "/", s->remote->tree.root, s->job->cancel, e);
 }
 
-/* Removes an archive's ignored files, so that it gives the same context as a directory. */
-static int archive_filter(struct build_sources *s, struct err *e)
+/* Removes the ignored files, so that a remote context has the same files as a directory. */
+static int remote_filter(struct build_sources *s, bool git, struct err *e)
 {
 	auto_path_patterns *patterns = NULL;
 	int rc = s->has_ignore ? 1 : ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
 
 	if (rc <= 0)
 		return rc;
+	/* Except in a classic build, a checkout has .git only on request. */
+	if (git && !s->job->request->classic)
+		strs_add(&s->ignore, "!.git");
 	rc = path_patterns_new(&s->ignore, &patterns, e);
+	if (rc == 0 && git)
+		rc = remote_unshare(s, e);
 	return rc < 0 ? rc : source_tree_filter(s->remote, patterns, s->job->cancel, e);
-}
-
-/*
- * Removes the ignore file and the Dockerfile from the checkout of a classic build, if they are
- * ignored. Like dockerd, this removes nothing else.
- */
-static int checkout_prune(struct build_sources *s, struct err *e)
-{
-	const char *const names[] = {IGNORE_FILE, s->dockerfile_path};
-	auto_path_patterns *patterns = NULL;
-	bool shared = true;
-	int rc = ignore_read(s->remote, IGNORE_FILE, &s->ignore, e);
-
-	if (rc <= 0)
-		return rc;
-	rc = path_patterns_new(&s->ignore, &patterns, e);
-	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(names); i++) {
-		if (!names[i] || !path_patterns_match(patterns, names[i]))
-			continue;
-		rc = shared ? remote_unshare(s, e) : 0;
-		shared = false;
-		if (rc == 0)
-			rc = source_tree_unlink(s->remote, names[i], e);
-	}
-	return rc;
 }
 
 static int remote_git(struct build_sources *s, struct build_vertex *v, struct err *e)
@@ -311,10 +282,8 @@ static int remote_load(struct build_sources *s, struct err *e)
 		rc = dockerfile_read(s, s->remote, e);
 	if (rc == 0 && !s->job->request->classic)
 		rc = policy_check(s, v, e);
-	if (rc == 0 && !git)
-		rc = archive_filter(s, e);
-	else if (rc == 0 && s->job->request->classic)
-		rc = checkout_prune(s, e);
+	if (rc == 0)
+		rc = remote_filter(s, git, e);
 	return progress_end(s->job->progress, v, rc, e);
 }
 

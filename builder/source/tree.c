@@ -99,21 +99,6 @@ int source_tree_read(const struct source_tree *t, const char *path, struct buf *
 	return rc < 0 ? err_code(e, rc, "cannot read %s", path) : 1;
 }
 
-int source_tree_unlink(const struct source_tree *t, const char *path, struct err *e)
-{
-	const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
-	auto_free char *parent = xasprintf("./%.*s", (int)(name - path), path);
-	auto_close int dir = path_open(t->tree.root, parent, O_RDONLY | O_DIRECTORY, 0);
-	struct stat st;
-
-	if (dir < 0)
-		return err_code(e, dir, "cannot open the directory of %.300s", path);
-	if (fstat(dir, &st) < 0 || (unlinkat(dir, name, 0) < 0 && errno != ENOENT))
-		return err_sys(e, "cannot remove %.300s", path);
-	(void)futimens(dir, (const struct timespec[]){st.st_atim, st.st_mtim});
-	return 0;
-}
-
 /* Filters the directory `name` of `parent`, whose path is `path`. Skips any other kind of file. */
 static int dir_filter(int parent, const char *name, const char *path, unsigned depth,
 		      const struct path_patterns *ignored, struct cancel *cancel, struct err *e)

@@ -37,8 +37,6 @@ void source_tree_version(struct source_tree *t, const void *p, size_t n);
  * file does not exist.
  */
 int source_tree_read(const struct source_tree *t, const char *path, struct buf *ret, struct err *e);
-/* Removes a file or a link, and keeps the time of its directory. The tree must not be shared. */
-int source_tree_unlink(const struct source_tree *t, const char *path, struct err *e);
 /* Removes all that `ignored` matches, and follows no link. The tree must not be shared. */
 int source_tree_filter(const struct source_tree *t, const struct path_patterns *ignored,
 		       struct cancel *cancel, struct err *e);

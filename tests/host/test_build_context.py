@@ -18,10 +18,8 @@ from pathlib import Path
 
 import enginelib
 import needs
-import outside
 import pytest
 import sanitizers
-from apilib import Dockerd
 from buildlib import CLIENTS, build, cached_steps, command, image_files, inspect, start, write_tree
 from enginelib import IMAGE
 from gitlib import SshServer, ssh_key
@@ -156,16 +154,6 @@ def web(daemon, tmp_path):
         server.shutdown()
 
 
-@pytest.fixture(scope="module")
-def dockerd(tmp_path_factory):
-    peer = Dockerd(tmp_path_factory.mktemp("peer"), outside.docker_26())
-    try:
-        peer.start()
-        yield peer
-    finally:
-        peer.close()
-
-
 def add(tmp_path, arguments):
     return write_tree(tmp_path / "add", {"Dockerfile": f"FROM scratch\nADD {arguments} /c/\n"})
 
@@ -194,7 +182,8 @@ def test_sends_only_what_changed(daemon, tmp_path, client):
 
 @pytest.mark.parametrize("client", CLIENTS)
 def test_notices_a_change_of_a_file_with_a_fixed_date(daemon, tmp_path, client):
-    for version in ("1.0.1", "1.0.2"):
+    for number in ("1.0.1", "1.0.2"):
+        version = "an equal beginning of several packets\n" * 2000 + number
         write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY version /c/\n", "version": version})
         os.utime(tmp_path / "version", (MODIFIED, MODIFIED))
         assert contents(daemon, tmp_path, client=client) == {"version": version}
@@ -311,24 +300,18 @@ def test_the_dockerfiles_own_ignore_file_filters_an_archive(daemon):
 
 
 @needs_git
-@pytest.mark.parametrize("engine", ["daemon", pytest.param("dockerd", marks=pytest.mark.peers)])
-def test_classic_api_removes_only_its_own_files_from_a_repository(request, tmp_path, engine):
-    daemon = request.getfixturevalue(engine)
-    with serve(daemon, tmp_path) as web:
-        for n, (option, name, ignore, removed) in enumerate([
-            (None, "Dockerfile", "*", {"Dockerfile", ".dockerignore"}),
-            (None, "Dockerfile", "*\n!Dockerfile", {".dockerignore"}),
-            (None, "dockerfile", "dockerfile", {"dockerfile"}),
-            ("./d/Other", "d/Other", "d", {"d/Other"}),
-        ]):
-            files = {name: COPY_ALL, ".dockerignore": ignore, f"{name}.dockerignore": "*", "d/f": ""}
-            commit(tmp_path / f"{n}.git", files)
-            image = daemon.client().images.build(dockerfile=option, path=f"{web.url}/{n}.git#main")[0]
-            found = {path[2:] for path, member in image_files(daemon, image.id).items()
-                     if path.startswith("c/") and member.isreg()}
-            assert {path for path in found if not path.startswith(".git/")} == set(files) - removed
-            assert ".git/HEAD" in found
-        web.shutdown()
+def test_a_repository_is_filtered_like_a_directory(daemon, tmp_path, web):
+    def names(members):
+        return {path.removeprefix("c/").partition("/")[0] for path in members}
+
+    url = f"{web.url}/r.git"
+    commit(tmp_path / "r.git", {"Dockerfile": COPY_ALL, ".dockerignore": ".*\nDockerfile\nOther*", ".env": "", "f": "",
+                                "Other": COPY_ALL, "Other.dockerignore": "*\n!.env"})
+    assert names(built(daemon, url)[0]) == {"f"}
+    assert names(built(daemon, url + "?keep-git-dir")[0]) == {"f", ".git"}
+    assert names(built(daemon, url, "-f", "Other")[0]) == {".env"}
+    image = daemon.client().images.build(path=url)[0]
+    assert names(path for path in image_files(daemon, image.id) if path.startswith("c/")) == {"f"}
 
 
 @pytest.mark.parametrize("client", CLIENTS)
@@ -518,10 +501,11 @@ def test_git_context(daemon, tmp_path, web, client):
 
 @needs_git
 def test_classic_api_does_not_change_a_shared_checkout(daemon, tmp_path, web):
-    commit(tmp_path / "r.git", {"Dockerfile": COPY_ALL, ".dockerignore": "Dockerfile\n.*", "f": ""})
-    image = daemon.client().images.build(path=f"{web.url}/r.git")[0]
-    assert "c/Dockerfile" not in image_files(daemon, image.id)
-    assert {"Dockerfile", ".dockerignore", "f"} <= set(built(daemon, f"{web.url}/r.git?keep-git-dir")[0])
+    commit(tmp_path / "r.git", {"Dockerfile": COPY_ALL, ".dockerignore": "Dockerfile\n.docker*", "f": ""})
+    found = image_files(daemon, daemon.client().images.build(path=f"{web.url}/r.git")[0].id)
+    assert "c/Dockerfile" not in found and "c/.git/HEAD" in found
+    members = built(daemon, add(tmp_path, f"--keep-git-dir {web.url}/r.git"))[0]
+    assert {"Dockerfile", ".dockerignore", "f"} <= set(members)
 
 
 @needs_git
