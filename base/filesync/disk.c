@@ -155,7 +155,7 @@ int sync_disk_prune(struct sync_disk *d, const struct sync_list *old, struct err
 			if (order >= 0)
 				break;
 		}
-		if (order == 0 && now->state == SYNC_PRESENT)
+		if (order == 0 && now->state != SYNC_MISSING)
 			continue;
 		if (order != 0 || !S_ISDIR(before->mode) || !S_ISDIR(now->mode)) {
 			removed = before;

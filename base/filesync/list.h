@@ -12,7 +12,8 @@
 enum sync_state {
 	SYNC_MISSING, /* it may be absent or incomplete on disk */
 	SYNC_PRESENT,
-	SYNC_STALE, /* it is complete and has this digest, but it changed while it was sent */
+	SYNC_STALE,      /* it is complete and has this digest, but it changed while it was sent */
+	SYNC_UNVERIFIED, /* it is on disk, but its metadata cannot show whether it has changed */
 };
 
 struct sync_entry {

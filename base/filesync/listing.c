@@ -125,12 +125,9 @@ static int entry_read(struct listing *l, struct sync_stat *st, struct err *e)
 	return rc;
 }
 
-/* Returns the index's entry for an unchanged file, or NULL. */
+/* Returns the index's entry for a file with unchanged metadata, or NULL. */
 static const struct sync_entry *unchanged_find(struct listing *l, const struct sync_entry *entry)
 {
-	/* A time in whole seconds is a fixed date or too coarse, so it cannot reveal a change. */
-	if (entry->size > 0 && entry->changed_ns % NS_PER_SEC == 0)
-		return NULL;
 	for (; l->old_at < l->old->n; l->old_at++) {
 		const struct sync_entry *old = sync_list_at(l->old, l->old_at);
 
@@ -157,13 +154,19 @@ static int draft_begin(struct listing *l, struct err *e)
 
 static int listing_add(struct listing *l, struct sync_stat *st, struct err *e)
 {
-	const struct sync_entry *entry, *old;
+	const struct sync_entry *old;
+	struct sync_entry *entry;
 	int rc = entry_read(l, st, e);
 
 	if (rc < 0)
 		return rc;
-	entry = (const struct sync_entry *)l->entry.p;
+	entry = (struct sync_entry *)l->entry.p;
 	old = unchanged_find(l, entry);
+	/* A time in whole seconds is a fixed date or too coarse, so it cannot reveal a change. */
+	if (old && entry->size > 0 && entry->changed_ns % NS_PER_SEC == 0) {
+		entry->state = SYNC_UNVERIFIED;
+		old = NULL;
+	}
 	if (old && l->draft->fd < 0 && l->old_at == l->n_equal + 1) {
 		l->n_equal++;
 		return 0;

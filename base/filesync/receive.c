@@ -5,6 +5,7 @@
  * thread does all of this. That cannot deadlock, because LIMIT_SYNC_REQUESTS requests are far
  * smaller than the smallest window of HTTP/2, so sending them never waits for the peer.
  */
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -20,12 +21,14 @@
 
 /* The longest tick of a file system's clock that has fractions: 10 ms on Linux, 16 on Windows. */
 #define TICK_NS (20 * NS_PER_MS)
+#define COMPARED_BYTES (16u << 10) /* in one read */
 
 /* A file that is being received. It is opened when its first packet arrives. */
 struct transfer {
 	uint32_t id;
 	int fd;
 	uint64_t size;
+	bool equal; /* `fd` is the earlier copy, and all that has arrived equals its content */
 	EVP_MD_CTX *hash; /* only with an index */
 };
 
@@ -59,15 +62,40 @@ static void transfer_done(struct receiver *r, struct transfer *t)
 
 static int transfer_open(struct receiver *r, struct transfer *t, struct err *e)
 {
-	t->fd = sync_disk_open(&r->disk, entry_of(r, t), e);
+	const struct sync_entry *entry = entry_of(r, t);
+
+	t->equal = entry->state == SYNC_UNVERIFIED;
+	t->fd = t->equal ? open_below_mounts(r->target->dir, entry->path, O_RDWR)
+			 : sync_disk_open(&r->disk, entry, e);
 	if (t->fd < 0)
-		return t->fd;
+		return t->equal ? err_code(e, t->fd, "cannot open %.300s", entry->path) : t->fd;
 	if (!r->sha256)
 		return 0;
 	t->hash = EVP_MD_CTX_new();
 	if (!t->hash || !EVP_DigestInit_ex(t->hash, r->sha256, NULL))
 		abort();
 	return 0;
+}
+
+/* Returns whether the earlier copy continues with `data`. */
+static bool transfer_matches(const struct transfer *t, const struct bytes *data)
+{
+	uint8_t block[COMPARED_BYTES];
+
+	for (size_t at = 0, n; at < data->n; at += n) {
+		n = MIN_OF(data->n - at, sizeof block);
+		if (pread(t->fd, block, n, (off_t)(t->size + at)) != (ssize_t)n ||
+		    memcmp(block, data->p + at, n) != 0)
+			return false;
+	}
+	return true;
+}
+
+/* Cuts the earlier copy off after the bytes that were equal. Returns 0 or -errno. */
+static int transfer_diverge(struct transfer *t)
+{
+	t->equal = false;
+	return ftruncate(t->fd, (off_t)t->size) < 0 || lseek(t->fd, 0, SEEK_END) < 0 ? -errno : 0;
 }
 
 static int transfer_write(struct receiver *r, struct transfer *t, const struct bytes *data,
@@ -77,7 +105,10 @@ static int transfer_write(struct receiver *r, struct transfer *t, const struct b
 
 	if (rc < 0)
 		return rc;
-	rc = file_write_bulk(t->fd, data->p, data->n);
+	if (t->equal && !transfer_matches(t, data))
+		rc = transfer_diverge(t);
+	if (rc == 0 && !t->equal)
+		rc = file_write_bulk(t->fd, data->p, data->n);
 	if (rc < 0)
 		return err_code(e, rc, "cannot write %.300s", entry_of(r, t)->path);
 	t->size += data->n;
@@ -102,7 +133,10 @@ static int transfer_end(struct receiver *r, struct transfer *t, struct err *e)
 			entry->path);
 	if (t->hash)
 		(void)EVP_DigestFinal_ex(t->hash, digest, NULL);
-	rc = sync_disk_stamp(t->fd, entry, e);
+	rc = t->equal && t->size != (uint64_t)entry->size ? transfer_diverge(t) : 0;
+	if (rc < 0)
+		return err_code(e, rc, "cannot write %.300s", entry->path);
+	rc = t->equal ? 0 : sync_disk_stamp(t->fd, entry, e);
 	if (rc < 0)
 		return rc;
 	return sync_list_set(r->disk.list, entry,
@@ -141,7 +175,7 @@ static int entry_start(struct receiver *r, uint32_t id, struct err *e)
 	struct transfer t = {.id = id, .fd = -1};
 	int rc;
 
-	if (entry->state != SYNC_MISSING || (S_ISREG(entry->mode) && entry->link_len))
+	if (entry->state == SYNC_PRESENT || (S_ISREG(entry->mode) && entry->link_len))
 		return 0;
 	rc = cancel_check(r->target->cancel, e);
 	if (rc < 0)

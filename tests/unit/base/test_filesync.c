@@ -452,6 +452,26 @@ static void always_requests_a_file_whose_time_is_a_whole_second(void **state)
 	assert_digest("fixed", "4");
 }
 
+static void repairs_an_unverified_copy(void **state)
+{
+	static const char *const versions[] = {"abc", "abc", "abd", "ab", "abc", "abcd", "xyz"};
+	struct script s = {.list = {ENTRY("f", 0644, .size = 3, .mtime_ns = NS_PER_SEC),
+				    ENTRY("hard", 0644, .link = (char *)"f")}};
+
+	for (size_t i = 0; i < ARRAY_LEN(versions); i++) {
+		s.content[0] = versions[i];
+		assert_ok(play(&s), &e);
+		assert_string_equal(shell("cmp to/f to/hard && cat to/f"), versions[i]);
+		assert_string_equal(shell("stat -c %Y to/f"), "1\n");
+		assert_digest("hard", versions[i]);
+	}
+	s.content[0] = NULL; /* the transfer is interrupted after a byte that differs */
+	assert_true(play(&s) < 0);
+	s.content[0] = "xyz";
+	assert_ok(play(&s), &e);
+	assert_string_equal(shell("cat to/f to/hard"), "xyzxyz");
+}
+
 static void requests_a_file_after_the_tick_of_its_change(void **state)
 {
 	struct script s = {.list = {ENTRY("f", 0644, .size = 1, .mtime_ns = clock_wall_ns())},
@@ -485,6 +505,7 @@ int main(void)
 		CASE(resumes_an_interrupted_transfer),
 		CASE(requests_a_changing_file_again),
 		CASE(always_requests_a_file_whose_time_is_a_whole_second),
+		CASE(repairs_an_unverified_copy),
 		CASE(requests_a_file_after_the_tick_of_its_change),
 	};
 
