@@ -401,8 +401,6 @@ static void set_defaults(const struct engine *engine, struct container *c)
 	set_paths_in_proc(h);
 }
 
-#define SWAPPINESS_MAX 200 /* the highest value that the kernel accepts */
-
 /* Gives the settings that have several spellings the one that Docker shows. */
 static void settings_normalize(struct container *c)
 {
@@ -416,10 +414,9 @@ static void settings_normalize(struct container *c)
 	}
 	if (h->pids_limit && *h->pids_limit <= 0)
 		free(TAKE_PTR(h->pids_limit));
-	if (h->memory_swappiness &&
-	    (*h->memory_swappiness < 0 || *h->memory_swappiness > SWAPPINESS_MAX))
+	if (h->memory_swappiness && *h->memory_swappiness < 0)
 		free(TAKE_PTR(h->memory_swappiness));
-	if (console_size_read(h->console_size, &rows, &cols, NULL) < 0 || (!rows && !cols))
+	if (console_size_read(h->console_size, &rows, &cols, NULL) == 0 && !rows && !cols)
 		free(TAKE_PTR(h->console_size));
 	h->cpu_percent = 0;
 }

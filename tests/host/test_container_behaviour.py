@@ -185,12 +185,6 @@ def test_a_wait_ends_if_a_restart_is_cancelled(daemon, name):
 
 # ---- Programs that were written against earlier releases ----
 
-def test_a_swappiness_beyond_the_kernels_is_discarded_with_a_warning(daemon, name):
-    assert "MemorySwappiness" in create(daemon, name, "true", MemorySwappiness=201)["Warnings"][0]
-    assert inspect(daemon, name)["HostConfig"]["MemorySwappiness"] is None
-    post(daemon, name, "start")
-
-
 def test_shoal_exec_exits_with_126_for_an_unusable_user(daemon, name):
     create(daemon, name)
     post(daemon, name, "start")

@@ -146,8 +146,8 @@ HOST = {
     "KernelMemoryTCP": Discarded(64 << 20),
     "CpuCount": Discarded(1),
     "CpuPercent": Discarded(50),
-    "IOMaximumIOps": Discarded(100),
-    "IOMaximumBandwidth": Discarded(100),
+    "IOMaximumIOps": Refused(100),
+    "IOMaximumBandwidth": Refused(100),
     "MemoryReservation": Stored(32 << 20),  # see test_update.py; some kernels keep no soft limits
     "MemorySwap": limit(96 << 20, "memory/memory.memsw.limit_in_bytes", "memory.swap.max", "100663296", "33554432",
                         Memory=64 << 20),

@@ -2,6 +2,7 @@
 
 import needs
 import pytest
+from apilib import request
 from enginelib import IMAGE
 
 pytestmark = needs.ENGINE
@@ -22,6 +23,13 @@ def test_refused(daemon, name, options, words):
     assert refused.returncode != 0 and words in refused.stderr, refused
     assert str(daemon.root) not in refused.stderr
     assert daemon.run("inspect", name).returncode != 0
+
+
+@pytest.mark.parametrize("field, value", [("CgroupnsMode", "hots"), ("MemorySwappiness", 101),
+                                          ("ConsoleSize", [-1, 80]), ("SecurityOpt", ["no-new-privileges=off"])])
+def test_an_invalid_value_is_not_replaced_by_another(daemon, field, value):
+    response = request(daemon, "POST", "/containers/create", {"Image": IMAGE, "HostConfig": {field: value}})
+    assert response.status == 400 and field in response.data.decode()
 
 
 @pytest.mark.parametrize("options, command, answer", [

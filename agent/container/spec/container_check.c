@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/signal.h"
+#include "model/host/exec.h"
 #include "model/host/health.h"
 #include "model/host/task_rights.h"
 #include "model/service/mount.h"
@@ -484,6 +485,33 @@ static int check_paths(const struct host_config *h, struct err *e)
 	return 0;
 }
 
+/* Validates what only a creation checks, because a stored container may have other values. */
+static int check_new_values(const struct host_config *h, const struct security *security,
+			    struct err *e)
+{
+	const char *cgroupns = h->cgroupns_mode;
+	uint32_t rows, cols;
+
+	if (str_is_set(cgroupns) && strcmp(cgroupns, "host") != 0 &&
+	    strcmp(cgroupns, "private") != 0)
+		return err_set(e, -EINVAL,
+			       "invalid HostConfig.CgroupnsMode \"%.64s\": use host or private",
+			       cgroupns);
+	if (h->memory_swappiness && (*h->memory_swappiness < -1 || *h->memory_swappiness > 100))
+		return err_set(
+			e, -EINVAL,
+			"invalid HostConfig.MemorySwappiness %lld: use a number from 0 to 100",
+			(long long)*h->memory_swappiness);
+	if (h->io_max_iops || h->io_max_bandwidth)
+		return unsupported(e, h->io_max_iops ? "HostConfig.IOMaximumIOps"
+						     : "HostConfig.IOMaximumBandwidth");
+	if (security->misspelled)
+		return err_set(e, -EINVAL,
+			       "invalid HostConfig.SecurityOpt \"%.128s\": use true or false",
+			       security->misspelled);
+	return console_size_read(h->console_size, &rows, &cols, e);
+}
+
 int container_check(const struct container_create *c, struct err *e)
 {
 	struct security security;
@@ -515,6 +543,8 @@ int container_check(const struct container_create *c, struct err *e)
 		rc = host_config_check(&c->host, e);
 	if (rc == 0)
 		rc = security_read(&c->host, &security, e);
+	if (rc == 0)
+		rc = check_new_values(&c->host, &security, e);
 	if (rc == 0)
 		rc = check_apparmor(security.apparmor_profile, e);
 	if (rc == 0 && security.seccomp_profile)

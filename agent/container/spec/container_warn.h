@@ -1,8 +1,7 @@
 /*
  * Warnings about a new container's settings.
  *
- * Docker refuses most of these values. They are harmless, and programs that were written against
- * earlier releases may send them.
+ * These values are probably mistakes, but the container works with them.
  */
 #pragma once
 
