@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "cli/endpoint.h"
 #include "cli/login_dir.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -383,11 +384,8 @@ int node_path(struct cli *c, const char *name, struct buf *ret, struct err *e)
 
 void call_warnings_print(struct cli *c, const struct strs *warnings)
 {
-	STRS_EACH (text, warnings) {
-		auto_free char *plain = text_plain(text, "");
-
-		(void)fprintf(c->err, "warning: %s\n", plain);
-	}
+	STRS_EACH (text, warnings)
+		cli_message(c, "warning: %s", text);
 }
 
 int call_warned(struct cli *c, const char *method, const char *path, const struct buf *body,

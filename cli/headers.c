@@ -11,6 +11,7 @@
 #include "base/limits/client.h"
 #include "cli/config_file.h"
 #include "cli/login_dir.h"
+#include "cli/message.h"
 #include "cli/text.h"
 #include "model/swarm/access.h"
 
@@ -132,7 +133,7 @@ static int headers_of_config(const struct cli *c, struct header_set *s, struct e
 	/* A Unix socket and SSH need no headers, so nothing in the file may fail a command there.
 	 */
 	if (config_file_read(c, &config, &why) < 0 && tcp)
-		(void)fprintf(c->err, "WARNING: %s\n", err_text(&why));
+		cli_message(c, "WARNING: %s", err_text(&why));
 	json_object_foreach (config_member(config.root, "HttpHeaders"), name, value)
 		if (json_is_string(value) &&
 		    header_add(s, config.path, name, json_string_value(value), tcp ? e : NULL) <

@@ -17,6 +17,7 @@
 #include "cli/build/session.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
+#include "cli/message.h"
 #include "cli/text.h"
 
 struct solver {
@@ -39,9 +40,7 @@ static volatile sig_atomic_t received_signal;
 
 int build_error_print(struct cli *c, const char *text)
 {
-	auto_free char *plain = text_plain_lines(text);
-
-	(void)fprintf(c->err, "ERROR: %s\n", plain);
+	cli_message_lines(c, "ERROR: %s", text);
 	return 1;
 }
 

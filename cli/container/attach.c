@@ -9,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/container/attached.h"
 #include "cli/each.h"
+#include "cli/message.h"
 
 /* The container's settings and state that affect attaching. */
 struct manner {
@@ -118,6 +119,6 @@ int cli_start(struct cli *c, const struct flags *f)
 		return each_argument(c, f, "POST", "/containers/%/start", NULL);
 	if (f->n_args == 1)
 		return start_attached(c, f);
-	(void)fprintf(c->err, "you cannot start and attach multiple containers at once\n");
+	cli_message(c, "you cannot start and attach multiple containers at once");
 	return 1;
 }

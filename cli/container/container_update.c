@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/container/container_flags.h"
+#include "cli/message.h"
 
 struct update_result {
 	struct strs warnings;
@@ -22,7 +23,7 @@ static int update_one(struct cli *c, const char *name, const struct buf *body, s
 	path_add(&path, "/containers/%/update", name);
 	rc = call_read(c, "POST", buf_text(&path), body, &update_result_table, &result, e);
 	STRS_EACH (warning, &result.warnings)
-		(void)fprintf(c->err, "WARNING: %s\n", warning);
+		cli_message(c, "WARNING: %s", warning);
 	table_done(&update_result_table, &result);
 	return rc;
 }

@@ -7,6 +7,7 @@
 
 #include "base/tar/tar_extract.h"
 #include "base/text/base64.h"
+#include "cli/message.h"
 #include "cli/text.h"
 
 #define PROGRESS_MS 75
@@ -169,6 +170,6 @@ int cli_cp(struct cli *c, const struct flags *f)
 		return cli_fail(c, &e);
 	size_human((double)cp.bytes, 3, size);
 	if (!quiet)
-		(void)fprintf(c->err, "Successfully copied %s to %s\n", size, f->args[1]);
+		cli_message(c, "Successfully copied %s to %s", size, f->args[1]);
 	return 0;
 }

@@ -14,6 +14,7 @@
 #include "base/tar/tar_extract.h"
 #include "base/tar/tar_reader.h"
 #include "cli/container/cp.h"
+#include "cli/message.h"
 #include "cli/text.h"
 
 #define LINKS_MAX 40 /* symbolic links followed at the destination, as in the kernel */
@@ -124,11 +125,8 @@ static int receiver_begin(struct cp_receiver *r, const struct tar_member *m, str
 	if (rc < 0)
 		return rc;
 	if ((m->type == TAR_CHAR_DEVICE || m->type == TAR_BLOCK_DEVICE) && !r->privileged) {
-		auto_free char *shown = text_plain(m->name, "");
-
-		(void)fprintf(r->cp->cli->err,
-			      "WARNING: skipping device %s; copy it as root with --archive\n",
-			      shown);
+		cli_message(r->cp->cli,
+			    "WARNING: skipping device %s; copy it as root with --archive", m->name);
 		return 0;
 	}
 	local = receiver_local(r, m);

@@ -15,6 +15,7 @@
 #include "cli/container/attached.h"
 #include "cli/container/container_flags.h"
 #include "cli/image/pull.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -89,7 +90,7 @@ static int create_pulled(struct cli *c, const struct flags *f, const struct buf 
 	if (rc != -ENOENT || when != PULL_MISSING || !refusal_is(c, e, REFUSAL_NO_IMAGE))
 		return rc;
 	if (!flag_true(f, "quiet"))
-		(void)fprintf(c->err, "Unable to find image '%s' locally\n", f->args[0]);
+		cli_message(c, "Unable to find image '%s' locally", f->args[0]);
 	rc = run_pull(c, f, e);
 	return rc < 0 ? rc : call_create(c, f, body, ret, e);
 }
@@ -139,7 +140,7 @@ static int run_create(struct cli *c, const struct flags *f, bool attached, struc
 		return rc;
 	}
 	STRS_EACH (text, &ret->warnings)
-		(void)fprintf(c->err, "WARNING: %s\n", text);
+		cli_message(c, "WARNING: %s", text);
 	return id_file_write(id_path, fd, ret->id, e);
 }
 
@@ -163,9 +164,8 @@ static int run_start(struct cli *c, const char *id, struct err *e)
 
 static int run_failed(struct cli *c, const struct err *e, int status)
 {
-	auto_free char *text = text_plain_lines(err_text(e));
-
-	(void)fprintf(c->err, "shoal: %s\n\nRun 'shoal run --help' for more information\n", text);
+	cli_message_lines(c, "shoal: %s\n\nRun 'shoal run --help' for more information",
+			  err_text(e));
 	return status;
 }
 
@@ -219,7 +219,7 @@ int cli_container_run(struct cli *c, const struct flags *f)
 	}
 	if (flag_true(f, "tty") && flag_true(f, "interactive") && !flag_true(f, "detach") &&
 	    !isatty(STDIN_FILENO)) {
-		(void)fprintf(c->err, "the input device is not a TTY\n");
+		cli_message(c, "the input device is not a TTY");
 		return 1;
 	}
 	if (run_create(c, f, !flag_true(f, "detach"), &made, &e) < 0)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "cli/message.h"
 #include "cli/text.h"
 #include "model/value/identity.h"
 
@@ -57,9 +58,9 @@ void person_filter_hint(struct cli *c, const struct flags *f, size_t found)
 				: NULL;
 
 		if (!found && ref && !strchr(ref, '@') && !person_ref_is_id(ref))
-			(void)fprintf(c->err,
-				      "Nothing matches %s. Give the person's whole address, or an "
-				      "ID from `shoal person ls`.\n",
-				      filter);
+			cli_message(c,
+				    "Nothing matches %s. Give the person's whole address, or an "
+				    "ID from `shoal person ls`.",
+				    filter);
 	}
 }

@@ -8,6 +8,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/confirm.h"
+#include "cli/message.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
@@ -144,8 +145,7 @@ int cli_network_create(struct cli *c, const struct flags *f)
 
 	if (flag_list(f, "subnet")->n < flag_list(f, "ip-range")->n ||
 	    flag_list(f, "subnet")->n < flag_list(f, "gateway")->n) {
-		(void)fprintf(c->err,
-			      "every ip-range or gateway must have a corresponding subnet\n");
+		cli_message(c, "every ip-range or gateway must have a corresponding subnet");
 		return 1;
 	}
 	spec_fill(f, &spec);
@@ -156,7 +156,7 @@ int cli_network_create(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		(void)fprintf(c->out, "%s\n", str_or_empty(created.id));
 	if (str_is_set(created.warning))
-		(void)fprintf(c->err, "WARNING: %s\n", created.warning);
+		cli_message(c, "WARNING: %s", created.warning);
 	table_done(&network_spec_table, &spec);
 	table_done(&id_view_table, &created);
 	return rc < 0 ? cli_fail(c, &e) : 0;

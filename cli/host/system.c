@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "cli/call.h"
 #include "cli/format/template.h"
+#include "cli/message.h"
 #include "cli/text.h"
 #include "cli/views.h"
 
@@ -201,7 +202,7 @@ static void info_print(struct cli *c, const json_t *i)
 	json_array_foreach (view_at(i, "Labels"), n, item)
 		(void)fprintf(c->out, "  %s\n", json_string_value(item));
 	json_array_foreach (view_at(i, "Warnings"), n, item)
-		(void)fprintf(c->err, "%s\n", json_string_value(item));
+		cli_message_lines(c, "%s", json_string_value(item));
 }
 
 int cli_info(struct cli *c, const struct flags *f)

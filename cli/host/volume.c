@@ -9,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/format/listing.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
@@ -111,8 +112,8 @@ static void volume_rows_add(struct cli *c, const json_t *all, const char *node, 
 	size_t i;
 
 	json_array_foreach (json_object_get(all, "Warnings"), i, v)
-		(void)fprintf(c->err, "WARNING: %s%s%s\n", str_or_empty(node), node ? ": " : "",
-			      str_or_empty(json_string_value(v)));
+		cli_message(c, "WARNING: %s%s%s", str_or_empty(node), node ? ": " : "",
+			    str_or_empty(json_string_value(v)));
 	json_array_foreach (json_object_get(all, "Volumes"), i, v)
 		*LIST_ADD(&sorted) = v;
 	if (sorted.n)

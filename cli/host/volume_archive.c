@@ -7,6 +7,7 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/image/archive_file.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -134,11 +135,10 @@ static int import_label_check(struct cli *c, const struct flags *f, struct err *
 	prefix = xasprintf("%s_", stack);
 	shown = text_plain(stack, "");
 	if (strncmp(name, prefix, strlen(prefix)) != 0)
-		(void)fprintf(
-			c->err,
-			"warning: volume %s belongs to stack %s, so the tokens of other stacks "
-			"cannot mount it; to change that, remove it and import it with --stack\n",
-			name, shown);
+		cli_message(c,
+			    "warning: volume %s belongs to stack %s, so the tokens of other stacks "
+			    "cannot mount it; to change that, remove it and import it with --stack",
+			    name, shown);
 	return 0;
 }
 

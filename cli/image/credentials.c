@@ -16,6 +16,7 @@
 #include "cli/endpoint.h"
 #include "cli/image/helper.h"
 #include "cli/image/image_name.h"
+#include "cli/message.h"
 
 #define TOKEN_USER "<token>" /* the user name under which helpers store an identity token */
 
@@ -316,8 +317,8 @@ char *credentials_header(const struct cli *c, const char *server)
 	char *text, *coded, *ret;
 
 	if (credentials_get(c, server, &known, &e) < 0) {
-		(void)fprintf(c->err, "WARNING: continuing without registry credentials: %s\n",
-			      err_text(&e));
+		cli_message(c, "WARNING: continuing without registry credentials: %s",
+			    err_text(&e));
 		return NULL;
 	}
 	if (!known.username && !known.identity_token && !known.registry_token)

@@ -9,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
+#include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/ui/sso.h"
 
@@ -91,9 +92,8 @@ static int credentials_of_flags(struct cli *c, const struct flags *f, struct cre
 	if (flag_true(f, "password-stdin"))
 		return password_from_input(ret, e);
 	if (password) {
-		(void)fputs("WARNING! Using --password via the CLI is insecure. Use "
-			    "--password-stdin.\n",
-			    c->err);
+		cli_message(c, "WARNING! Using --password via the CLI is insecure. Use "
+			       "--password-stdin.");
 		ret->password = xstrdup(password);
 	}
 	return 0;
@@ -143,7 +143,7 @@ static bool login_known(struct cli *c, const char *server)
 		(void)fprintf(c->out, "Authenticating with existing credentials...\n");
 		ret = login_try(c, server, &known, &e) == 0;
 		if (!ret)
-			(void)fprintf(c->err, "Login did not succeed, error: %s\n", err_text(&e));
+			cli_message(c, "Login did not succeed, error: %s", err_text(&e));
 	}
 	credentials_done(&known);
 	return ret;
@@ -159,11 +159,12 @@ static int login_new(struct cli *c, const char *server, struct credentials *who,
 	if (rc == 0)
 		rc = credentials_put(c, server, who, &file, e);
 	if (file)
-		(void)fprintf(c->err,
-			      "WARNING! Your credentials are stored unencrypted in '%s'.\n"
-			      "Configure a credential helper in that file to store them securely: "
-			      "{\"credsStore\": \"pass\"}\n",
-			      file);
+		cli_message_lines(
+			c,
+			"WARNING! Your credentials are stored unencrypted in '%s'.\n"
+			"Configure a credential helper in that file to store them securely: "
+			"{\"credsStore\": \"pass\"}",
+			file);
 	return rc;
 }
 

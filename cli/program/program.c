@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/version.h"
+#include "cli/message.h"
 #include "cli/program/completion.h"
 #include "cli/program/find.h"
 #include "cli/program/help.h"
@@ -35,9 +36,9 @@ const size_t cli_global_flag_count = ARRAY_LEN(cli_global_flags);
 
 static int usage_error(struct cli *c, const struct command *cmd, const char *why, int status)
 {
-	(void)fprintf(c->err, "%s\n\n", why);
+	cli_message_lines(c, "%s\n", why);
 	help_usage(c->err, cmd);
-	(void)fprintf(c->err, "\nRun 'shoal %s --help' for more information\n", cmd->path);
+	cli_message_lines(c, "\nRun 'shoal %s --help' for more information", cmd->path);
 	return status;
 }
 
@@ -48,14 +49,13 @@ static int unknown_command(struct cli *c, const char *path, const char *group)
 	auto_free char *near = instead ? NULL : command_near(path);
 
 	if (instead) {
-		(void)fprintf(c->err, "shoal: 'shoal %s' is not supported: %s\n", path, instead);
+		cli_message(c, "shoal: 'shoal %s' is not supported: %s", path, instead);
 		return 1;
 	}
-	(void)fprintf(c->err, "shoal: unknown command: shoal %s\n\n", path);
+	cli_message_lines(c, "shoal: unknown command: shoal %s\n", path);
 	if (near)
-		(void)fprintf(c->err, "Did you mean 'shoal %s'?\n\n", near);
-	(void)fprintf(c->err, "Run 'shoal %s%s--help' for more information\n", group,
-		      *group ? " " : "");
+		cli_message_lines(c, "Did you mean 'shoal %s'?\n", near);
+	cli_message(c, "Run 'shoal %s%s--help' for more information", group, *group ? " " : "");
 	return 1;
 }
 

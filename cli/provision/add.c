@@ -8,6 +8,7 @@
 
 #include "base/limits/provision.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/provision/host.h"
 #include "cli/ssh.h"
 #include "cli/swarm/node.h"
@@ -290,7 +291,7 @@ int cli_node_add(struct cli *c, const struct flags *f)
 	} else if ((rc = addition_run(&a, &e)) < 0) {
 		(void)err_wrap(&e, "cannot add %s", a.destination);
 		(void)cli_fail(c, &e);
-		(void)fprintf(c->err, "Correct that, and run the same command again to resume.\n");
+		cli_message(c, "Correct that, and run the same command again to resume.");
 	}
 	host_close(&a.host);
 	provision_done(&a.p);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "cli/call.h"
 #include "cli/endpoint.h"
+#include "cli/message.h"
 #include "cli/provision/host.h"
 #include "cli/provision/order.h"
 #include "cli/service_view.h"
@@ -445,11 +446,10 @@ int cli_node_upgrade(struct cli *c, const struct flags *f)
 		(void)cli_fail(c, &e);
 	} else if ((rc = upgrade_run(&u, &e)) < 0) {
 		(void)cli_fail(c, &e);
-		(void)fprintf(
-			c->err,
-			"The upgrade has stopped after %zu of %zu nodes. Correct that, and run "
-			"the same command again to resume.\n",
-			u.upgraded, u.upgraded + u.pending.n);
+		cli_message(c,
+			    "The upgrade has stopped after %zu of %zu nodes. Correct that, and run "
+			    "the same command again to resume.",
+			    u.upgraded, u.upgraded + u.pending.n);
 	}
 	strs_done(&u.selected);
 	strmap_done(&u.pending);

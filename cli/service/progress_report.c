@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/container/demux.h"
+#include "cli/message.h"
 #include "cli/service/failure_words.h"
 #include "cli/service/names.h"
 #include "cli/service/progress.h"
@@ -123,12 +124,12 @@ void progress_report(struct cli *c, const struct progress *p)
 	const struct deployment *d = v->failed ? v->failed : &none;
 	const char *id = d->task ? d->task : p->result == VERDICT_SUPERSEDED ? NULL : v->task;
 	auto_free char *words = failure_words(v->message, d);
-	auto_free char *name = text_plain(p->name, ""), *message = text_plain(words, "");
+	auto_free char *name = text_plain(p->name, "");
 	struct task_view task = {0};
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
 
-	(void)fprintf(c->err, "%s: %s\n", name, message);
+	cli_message(c, "%s: %s", name, words);
 	path_add(&path, "/tasks/%", str_or_empty(id));
 	if (id)
 		(void)call_get(c, buf_text(&path), &task_view_table, &task, &e);
@@ -139,10 +140,10 @@ void progress_report(struct cli *c, const struct progress *p)
 	report_task(c, p, d, &task);
 	table_done(&task_view_table, &task);
 	if (p->result == VERDICT_STALLED)
-		(void)fprintf(c->err,
-			      "The update continues in the background: use `shoal service ps %s` "
-			      "to check progress.\n",
-			      name);
+		cli_message(c,
+			    "The update continues in the background: use `shoal service ps %s` "
+			    "to check progress.",
+			    name);
 }
 
 /* ---- While waiting ---- */
@@ -164,10 +165,9 @@ static void notice_print(struct cli *c, const struct progress *p, const struct t
 			 const char *what)
 {
 	auto_free char *line = xasprintf("%s: task %s %s", p->name, t->id, what);
-	auto_free char *plain = text_plain(line, "");
 	const char *output = str_or_empty(t->status.container->health_output);
 
-	(void)fprintf(c->err, "%s\n", plain);
+	cli_message(c, "%s", line);
 	if (!task_route_obstacle(&t->status))
 		progress_quote(c->err, "Probe output:", output, strlen(output));
 }
@@ -237,10 +237,9 @@ static void route_urls_print(struct cli *c, const struct progress *p, const json
 		LIST_EACH (host, &v.hosts) {
 			auto_free char *line =
 				xasprintf("%s: %s", p->name, str_or_empty(host->url));
-			auto_free char *plain = text_plain(line, "");
 
 			if (!host->redirect)
-				(void)fprintf(c->err, "%s\n", plain);
+				cli_message(c, "%s", line);
 		}
 	table_done(&route_view_table, &v);
 }
@@ -259,14 +258,12 @@ static void route_failure_warn(struct cli *c, const struct progress *p)
 	problems = view_at(list, "Problems");
 	for (size_t i = 0; i < json_array_size(problems); i++) {
 		const json_t *problem = json_array_get(problems, i);
-		auto_free char *title = text_plain(view_text(problem, "Title"), "");
-		auto_free char *message = text_plain(view_text(problem, "Message"), "");
 
 		if (strcmp(view_text(problem, "Code"), "route-failing") == 0)
-			(void)fprintf(c->err,
-				      "warning: %s. %s This may date from before the change: check "
-				      "`shoal status` in a minute.\n",
-				      title, message);
+			cli_message(c,
+				    "warning: %s. %s This may date from before the change: check "
+				    "`shoal status` in a minute.",
+				    view_text(problem, "Title"), view_text(problem, "Message"));
 	}
 }
 

@@ -15,6 +15,7 @@
 #include "base/limits/progress.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/text.h"
@@ -109,10 +110,8 @@ bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct er
 		return false;
 	}
 	if (!*since) {
-		auto_free char *why = text_plain(err_text(e), "");
-
-		(void)fprintf(c->err, "warning: retrying for %d seconds: %s\n",
-			      LIMIT_PROGRESS_OUTAGE_S, why);
+		cli_message(c, "warning: retrying for %d seconds: %s", LIMIT_PROGRESS_OUTAGE_S,
+			    err_text(e));
 		*since = clock_mono_ns();
 	}
 	if (clock_mono_ns() - *since >= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC)
@@ -259,21 +258,17 @@ static int waiter_report(struct waiter *w)
 			progress_report(w->c, p);
 			status = 1;
 		} else if (p->held_by) {
-			auto_free char *other = text_plain(p->held_by->name, "");
-
-			(void)fprintf(w->c->err,
-				      "%s: waits until the canaries of %s are promoted\n", name,
-				      other);
+			cli_message(w->c, "%s: waits until the canaries of %s are promoted", name,
+				    p->held_by->name);
 		} else if (p->result == VERDICT_HELD) {
-			(void)fprintf(w->c->err,
-				      "%s: the canaries are ready, and the old tasks still run: "
-				      "continue with `shoal service promote %s`, or abort with "
-				      "`shoal service rollback %s`\n",
-				      name, name, name);
+			cli_message(w->c,
+				    "%s: the canaries are ready, and the old tasks still run: "
+				    "continue with `shoal service promote %s`, or abort with "
+				    "`shoal service rollback %s`",
+				    name, name, name);
 		} else if (p->result == VERDICT_WAIT) {
-			(void)fprintf(w->c->err,
-				      "%s: still in progress, so its result was not checked\n",
-				      name);
+			cli_message(w->c, "%s: still in progress, so its result was not checked",
+				    name);
 		}
 	}
 	return status;
@@ -331,8 +326,8 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
 
 	(void)fflush(c->out);
 	if (set->all.n && o->detach)
-		(void)fprintf(c->err, "Nothing was checked: omit --detach to wait for the "
-				      "result, or see `shoal status`.\n");
+		cli_message(c, "Nothing was checked: omit --detach to wait for the "
+			       "result, or see `shoal status`.");
 	if (!set->all.n || o->detach)
 		return 0;
 	sigaction(SIGINT, &action, &before);

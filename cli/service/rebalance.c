@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/service/progress.h"
 
 static volatile sig_atomic_t interrupted;
@@ -39,14 +40,14 @@ static void rebalance_evaluate(struct watcher *w, const struct service *s, const
 	if (r->state != REBALANCE_MOVING) {
 		w->status = r->state == REBALANCE_COMPLETED ? 0 : 1;
 		if (w->status == 1)
-			(void)fprintf(w->c->err, "service %s: %s\n", w->id,
-				      str_or_empty(r->message));
+			cli_message(w->c, "service %s: %s", w->id, str_or_empty(r->message));
 	} else if (over) {
 		duration_format(w->stall.ns + delay, text);
-		(void)fprintf(w->c->err,
-			      "service %s: nothing has changed for %s: %s\nThe rebalance continues "
-			      "in the background: use `shoal service inspect %s` to check it.\n",
-			      w->id, text, str_or_empty(r->message), w->id);
+		cli_message_lines(
+			w->c,
+			"service %s: nothing has changed for %s: %s\nThe rebalance continues "
+			"in the background: use `shoal service inspect %s` to check it.",
+			w->id, text, str_or_empty(r->message), w->id);
 		w->status = 1;
 	}
 }

@@ -8,6 +8,7 @@
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/image/credentials.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
@@ -17,7 +18,7 @@
 static void service_warn(struct cli *c, const struct strs *warnings)
 {
 	STRS_EACH (text, warnings)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 }
 
 static int service_create(struct cli *c, const struct flags *f, struct progress_set *made,
@@ -81,8 +82,8 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 	table_done(&id_view_table, &answer);
 	if (rc == 0 || !refusal_is(c, e, REFUSAL_NO_GOOD_VERSION))
 		return rc;
-	(void)fprintf(c->err, "warning: this daemon knows no last good version, so the service "
-			      "returns to its previous specification\n");
+	cli_message(c, "warning: this daemon knows no last good version, so the service "
+		       "returns to its previous specification");
 	*e = (struct err)ERR_INIT;
 	return service_put(c, s, body, "previous", check, e);
 }

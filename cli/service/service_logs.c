@@ -10,6 +10,7 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/container/logs.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/removal_note.h"
 #include "cli/service/names.h"
@@ -313,15 +314,14 @@ int cli_task_logs(struct cli *c, const struct flags *f)
 
 void service_removal_note(struct cli *c, const char *ref, const char *name)
 {
-	auto_free char *plain = text_plain(str_or_empty(name), "");
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
 
 	path_add(&path, "/services/%", ref);
 	(void)fflush(c->out);
 	if (call_send(c, "GET", buf_text(&path), NULL, NULL, &e) == -ENOENT)
-		(void)fprintf(c->err, "The log ends here, because service %s was removed.\n",
-			      plain);
+		cli_message(c, "The log ends here, because service %s was removed.",
+			    str_or_empty(name));
 }
 
 /* As in docker, the argument may be a service or a task. */

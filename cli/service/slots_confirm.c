@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/confirm.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
@@ -40,7 +41,7 @@ static int warnings_confirm(struct cli *c, const struct strs *warnings, bool ask
 		(void)buf_addf(&text, "%sWARNING! %s", text.len ? "\n" : "", plain);
 	}
 	if (text.len && !asks)
-		(void)fprintf(c->err, "%s\n", buf_text(&text));
+		cli_message_lines(c, "%s", buf_text(&text));
 	if (!text.len || !asks)
 		return 0;
 	yes = cli_confirmed(c, buf_text(&text));

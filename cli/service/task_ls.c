@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/message.h"
 #include "cli/service/names.h"
 #include "cli/service/service_ls.h"
 #include "cli/text.h"
@@ -279,7 +280,7 @@ int cli_service_ps(struct cli *c, const struct flags *f)
 		if (call_get(c, buf_text(&path), &service_table, &s, &e) == 0)
 			strs_add(&ids, s.o.id);
 		else if (e.code == -ENOENT)
-			(void)fprintf(c->err, "no such service: %s\n", f->args[i]);
+			cli_message(c, "no such service: %s", f->args[i]);
 		else
 			(void)cli_fail(c, &e);
 		status |= e.code != 0;

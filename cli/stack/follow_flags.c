@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/env_file.h"
+#include "cli/message.h"
 #include "cli/text.h"
 #include "model/wire/follow_view.h"
 
@@ -228,8 +229,8 @@ void follow_flags_reset_warn(struct cli *c, const struct follow_spec *old,
 		    &spec->secret_variables);
 	dropped_add(&b, "registry-login", &old->logins, &spec->logins, &spec->logins);
 	if (b.len)
-		(void)fprintf(c->err,
-			      "warning: these settings were not repeated, and no longer apply:%s; "
-			      "`shoal stack follow-update` changes single settings\n",
-			      buf_text(&b));
+		cli_message(c,
+			    "warning: these settings were not repeated, and no longer apply:%s; "
+			    "`shoal stack follow-update` changes single settings",
+			    buf_text(&b));
 }

@@ -14,6 +14,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "model/compose/present.h"
 #include "model/compose/yaml.h"
 #include "cli/service/progress.h"
@@ -46,9 +47,9 @@ static void stack_environment(struct strmap *ret)
 static int messages_print(struct cli *c, const struct compose_project *p)
 {
 	STRS_EACH (text, &p->warnings)
-		(void)fprintf(c->err, "warning: %s\n", text);
+		cli_message(c, "warning: %s", text);
 	STRS_EACH (text, &p->problems)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 	return p->problems.n ? 1 : 0;
 }
 
@@ -115,8 +116,7 @@ static int stack_session_open(struct cli *c, const struct flags *f, const char *
 		stack_ship_complete(&s->p, &s->stack);
 	status = messages_print(c, &s->p);
 	if (s->shipment.failed && !s->in.ships)
-		(void)fputs("To mount the nodes' own paths instead, use --ship-files=false.\n",
-			    c->err);
+		cli_message(c, "To mount the nodes' own paths instead, use --ship-files=false.");
 	return status;
 }
 

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
+#include "cli/message.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
@@ -78,7 +79,7 @@ static int apply_create(struct cli *c, const char *pattern, const struct table *
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, &made, e);
 	STRS_EACH (text, &made.warnings)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 	if (rc == 0 && ret_id)
 		*ret_id = TAKE_PTR(made.id);
 	table_done(&id_view_table, &made);
@@ -341,7 +342,7 @@ static int apply_service_update(struct cli *c, const struct service_view *was,
 	path_query(&path, "rerun", "false");
 	rc = call_read(c, "POST", buf_text(&path), body, &id_view_table, &answer, e);
 	STRS_EACH (text, &answer.warnings)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 	table_done(&id_view_table, &answer);
 	return rc;
 }
@@ -465,10 +466,10 @@ static int services_prune(struct cli *c, const struct flags *f, const struct sta
 		LIST_EACH (spec, &s->services)
 			kept |= v->s.spec.name && strcmp(spec->name, v->s.spec.name) == 0;
 		if (!kept && !flag_is_set(f, "prune"))
-			(void)fprintf(
-				c->err,
+			cli_message(
+				c,
 				"warning: service %s keeps running, although these files lack it; "
-				"deploy with --prune to remove it\n",
+				"deploy with --prune to remove it",
 				v->s.spec.name);
 		if (kept || rc < 0 || !flag_true(f, "prune"))
 			continue;

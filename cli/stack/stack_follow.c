@@ -13,6 +13,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/stack/follow_flags.h"
@@ -44,18 +45,16 @@ int stack_follows_get(struct cli *c, const char *stack, struct follow_views *ret
 
 static void commit_warnings_print(struct cli *c, const struct stack_commit *commit)
 {
-	auto_free char *plain = text_plain_lines(str_or_empty(commit->warnings));
-
-	if (*plain)
-		(void)fprintf(c->err, "Commit %.*s has warnings:\n%s\n", COMMIT_SHORT, commit->id,
-			      plain);
+	if (str_is_set(commit->warnings))
+		cli_message_lines(c, "Commit %.*s has warnings:\n%s", COMMIT_SHORT, commit->id,
+				  commit->warnings);
 }
 
 /* Prints why the latest commit has failed or the stack gets none, if there is such a reason. */
 static bool follow_trouble_print(struct cli *c, const struct follow_view *v)
 {
 	const struct commit_view *last = v->commits.n ? v->commits.v : NULL;
-	auto_free char *text = NULL, *plain = NULL;
+	auto_free char *text = NULL;
 
 	if (v->message)
 		text = xasprintf("New commits of stack %s are not deployed%s: %s", v->stack,
@@ -69,8 +68,7 @@ static bool follow_trouble_print(struct cli *c, const struct follow_view *v)
 				 task_failure_text(last->failure, last->message));
 	else
 		return false;
-	plain = text_plain_lines(text);
-	(void)fprintf(c->err, "%s\n", plain);
+	cli_message_lines(c, "%s", text);
 	return true;
 }
 
@@ -178,16 +176,15 @@ static int commit_result_check(struct cli *c, const char *stack, const struct co
 
 	for (size_t i = 0; all.list.n && i < all.list.v->commits.n; i++) {
 		const struct commit_view *now = &all.list.v->commits.v[i];
-		auto_free char *why = NULL;
 
 		if (now->at != commit->at ||
 		    !(now->message || str_same(now->result, "superseded") ||
 		      str_same(now->result, "rolled-back")))
 			continue;
-		why = text_plain_lines(now->message ? task_failure_text(now->failure, now->message)
-						    : "another change has replaced it");
-		(void)fprintf(c->err, "Commit %.*s of stack %s has failed: %s\n", COMMIT_SHORT,
-			      commit->commit.id, stack, why);
+		cli_message_lines(c, "Commit %.*s of stack %s has failed: %s", COMMIT_SHORT,
+				  commit->commit.id, stack,
+				  now->message ? task_failure_text(now->failure, now->message)
+					       : "another change has replaced it");
 		status = 1;
 	}
 	table_done(&follow_views_table, &all);
@@ -212,17 +209,16 @@ static int commit_wait(struct cli *c, const struct flags *f, const struct commit
 static void replacement_print(struct cli *c, const struct follow_view *before,
 			      const struct follow_view *v)
 {
-	auto_free char *url = text_plain(str_or_empty(before->spec.url), "");
 	struct follow_spec compared = v->spec; /* shallow copy */
 
 	compared.interval = before->spec.interval;
 	if (!str_same(v->state, "waiting") &&
 	    !table_equal(&follow_spec_table, &before->spec, &compared))
-		(void)fprintf(
-			c->err,
+		cli_message(
+			c,
 			"The new settings have replaced those for %s. If they are wrong, correct "
-			"them with `shoal stack follow-update`.\n",
-			url);
+			"them with `shoal stack follow-update`.",
+			str_or_empty(before->spec.url));
 }
 
 /* `before` is the stack's state before the request, or NULL. Returns the exit status. */
@@ -265,10 +261,10 @@ static void port_hint_print(struct cli *c, const char *url)
 	size_t digits = colon ? strspn(colon + 1, "0123456789") : 0;
 
 	if (digits && colon[1 + digits] == '/')
-		(void)fprintf(c->err,
-			      "In this form of URL, %.*s is a directory. For a port, use "
-			      "ssh://USER@HOST:PORT/PATH.\n",
-			      (int)digits, colon + 1);
+		cli_message(c,
+			    "In this form of URL, %.*s is a directory. For a port, use "
+			    "ssh://USER@HOST:PORT/PATH.",
+			    (int)digits, colon + 1);
 }
 
 /* Returns `key` after filling it if --webhook asks for one, and otherwise NULL. */
@@ -309,9 +305,9 @@ static int settings_support_check(struct cli *c, const char *stack, struct err *
 static void files_warn(struct cli *c, const struct flags *f)
 {
 	if (flag_list(f, "file")->n > 1)
-		(void)fputs("warning: only the last --file is used; to merge files, name one that "
-			    "has `include` with a `path` list\n",
-			    c->err);
+		cli_message(c,
+			    "warning: only the last --file is used; to merge files, name one that "
+			    "has `include` with a `path` list");
 }
 
 static void follow_body_done(struct follow_body *body)

@@ -4,8 +4,8 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/message.h"
 #include "cli/stack/stack.h"
-#include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/author.h"
 #include "model/wire/grants.h"
@@ -40,21 +40,6 @@ static int grants_get(struct cli *c, const struct stack *s, const char *token,
 		      : call_read(c, "POST", buf_text(&path), &body, &grant_report_table, ret, e);
 }
 
-static void grants_line_print(struct cli *c, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
-static void grants_line_print(struct cli *c, const char *format, ...)
-{
-	char text[2 * ERR_MSG_MAX];
-	auto_free char *plain = NULL;
-	va_list args;
-
-	va_start(args, format);
-	(void)vsnprintf(text, sizeof text, format, args);
-	va_end(args);
-	plain = text_plain(text, "");
-	(void)fprintf(c->err, "%s\n", plain);
-}
-
 int stack_grants_print(struct cli *c, const struct flags *f, const struct stack *s)
 {
 	static const struct column columns[] = {
@@ -79,10 +64,10 @@ int stack_grants_print(struct cli *c, const struct flags *f, const struct stack 
 	(void)fflush(c->out);
 	LIST_EACH (need, &report.grants)
 		if (need->gives_root)
-			grants_line_print(c, "WARNING: the grant %s can give root on the nodes",
-					  str_or_empty(need->text));
+			cli_message(c, "WARNING: the grant %s can give root on the nodes",
+				    str_or_empty(need->text));
 	STRS_EACH (text, &report.errors)
-		grants_line_print(c, "%s", text);
+		cli_message(c, "%s", text);
 	if (report.errors.n)
 		status = 1;
 	table_done(&grant_report_table, &report);
@@ -103,15 +88,14 @@ bool stack_grants_refuse(struct cli *c, const struct stack *s)
 	    str_same(view_text(self, "Role"), access_role_text(ACCESS_DEPLOY)))
 		(void)grants_get(c, s, NULL, &report, &e);
 	LIST_EACH (need, &report.grants)
-		grants_line_print(c, "%s is not permitted for %s: %s needs the grant %s%s",
-				  str_or_empty(need->object),
-				  HOLDER_OF(report.token, view_text(self, "Identity")),
-				  str_or_empty(need->field), str_or_empty(need->text),
-				  need->gives_root
-					  ? " (warning: that grant can give root on the nodes)"
-					  : "");
+		cli_message(c, "%s is not permitted for %s: %s needs the grant %s%s",
+			    str_or_empty(need->object),
+			    HOLDER_OF(report.token, view_text(self, "Identity")),
+			    str_or_empty(need->field), str_or_empty(need->text),
+			    need->gives_root ? " (warning: that grant can give root on the nodes)"
+					     : "");
 	STRS_EACH (text, &report.errors)
-		grants_line_print(c, "%s", text);
+		cli_message(c, "%s", text);
 	ret = report.grants.n || report.errors.n;
 	table_done(&grant_report_table, &report);
 	return ret;

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/message.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_ls.h"
 #include "cli/stack/stack.h"
@@ -128,7 +129,7 @@ static int stacks_listed(struct cli *c, const struct flags *f,
 		return cli_fail(c, &e);
 	if (rc)
 		return list(c, f, label);
-	(void)fprintf(c->err, "%s found in stack: %s\n", nothing, f->args[0]);
+	cli_message(c, "%s found in stack: %s", nothing, f->args[0]);
 	return status;
 }
 
@@ -233,7 +234,7 @@ static int stack_remove(struct cli *c, const char *stack, bool wait, struct err 
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(families); i++)
 		rc = items_remove(c, families[i], stack, &count, e);
 	if (rc == 0 && !count)
-		(void)fprintf(c->err, "Nothing found in stack: %s\n", stack);
+		cli_message(c, "Nothing found in stack: %s", stack);
 	return rc < 0 ? err_wrap(e, "failed to remove some resources from stack %s", stack) : 0;
 }
 

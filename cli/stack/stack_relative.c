@@ -12,7 +12,7 @@
 #include "base/str.h"
 #include "base/tar/tar_ship.h"
 #include "cli/endpoint.h"
-#include "cli/text.h"
+#include "cli/message.h"
 #include "model/service/mount.h"
 #include "model/service/relative_sources.h"
 
@@ -121,9 +121,8 @@ int stack_relative_settle(struct cli *c, struct stack *s, bool quiet)
 	h.existing = h.specs.n;
 	relative_sources_settle(&h, &s->relative, s->services.v, s->services.n, &result);
 	for (size_t i = 0; !quiet && i < result.notes.n; i++) {
-		auto_free char *text = text_plain(result.notes.v[i].message, "");
-
-		(void)fprintf(c->err, "%s%s\n", result.notes.v[i].error ? "" : "warning: ", text);
+		cli_message(c, "%s%s",
+			    result.notes.v[i].error ? "" : "warning: ", result.notes.v[i].message);
 	}
 	free(h.specs.v);
 	table_done(&list_service_view_table, &all);

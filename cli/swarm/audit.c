@@ -10,6 +10,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
+#include "cli/message.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/audit.h"
@@ -138,11 +139,8 @@ static int audit_get(struct cli *c, const struct flags *f, json_t **ret, struct 
 	    call_send(c, "GET", buf_text(&path), NULL, &answer, e) < 0)
 		return e->code;
 	warning = http_answer_header(&answer, "X-Shoal-Warning");
-	if (warning) {
-		auto_free char *plain = text_plain(warning, "");
-
-		(void)fprintf(c->err, "WARNING: %s\n", plain);
-	}
+	if (warning)
+		cli_message(c, "WARNING: %s", warning);
 	return call_answer_json(&answer, 0, ret, e);
 }
 

@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/message.h"
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/backup_access.h"
@@ -119,9 +120,9 @@ int cli_backup_enable(struct cli *c, const struct flags *f)
 		(void)fputs("It is append-only, so its owner has to remove old snapshots.\n",
 			    c->out);
 	if (rc == 0 && v.r.check.damage)
-		(void)fputs("WARNING! The repository is damaged; see `shoal status`.\n", c->err);
+		cli_message(c, "WARNING! The repository is damaged; see `shoal status`.");
 	if (rc == 0 && superseded_await(c, &v, &e) < 0)
-		(void)fprintf(c->err, "WARNING! %s\n", err_text(&e));
+		cli_message(c, "WARNING! %s", err_text(&e));
 	table_done(&id_view_table, &answer);
 	table_done(&repository_view_table, &v);
 	return rc < 0 ? cli_fail(c, &e) : 0;
@@ -302,7 +303,7 @@ int cli_backup_ls(struct cli *c, const struct flags *f)
 			snapshot_row_fill(listing_row(&l), s, flag_true(f, "no-trunc"));
 	status = listing_print(c, &l, f);
 	if (service && !list.all.n)
-		(void)fprintf(c->err, "The repository has no snapshots of %s.\n", service);
+		cli_message(c, "The repository has no snapshots of %s.", service);
 	listing_done(&l);
 	table_done(&snapshot_list_table, &list);
 	(void)fflush(c->out);

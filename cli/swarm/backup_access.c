@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/env_file.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "model/value/restic_password.h"
 #include "model/wire/backup_api.h"
@@ -93,12 +94,11 @@ static int access_send_earlier(struct cli *c, const struct flags *f, const struc
 	if (strcmp(r->method, "PUT") == 0)
 		path_query(&existing, "noCreate", "1");
 	if (access_send(c, f, r, &existing, vars, &second) == 0) {
-		(void)fprintf(
-			c->err,
-			"warning: the repository opens only with the values that release 0.4.0 "
-			"read from %s, which are not those in the file; its password may be "
-			"much shorter, so replace it with `shoal backup password`\n",
-			file);
+		cli_message(c,
+			    "warning: the repository opens only with the values that release 0.4.0 "
+			    "read from %s, which are not those in the file; its password may be "
+			    "much shorter, so replace it with `shoal backup password`",
+			    file);
 		*e = ERR_INIT;
 		return 0;
 	}

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "cli/message.h"
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
 #include "model/swarm/image_backup.h"
@@ -23,11 +24,10 @@ void backup_images_warn(struct cli *c, const struct swarm_repository *r)
 	for (size_t i = 0; r->images && i < r->images->all.n; i++) {
 		const struct image_backup *b = &r->images->all.v[i];
 		auto_free char *label = image_label(b->name, b->id);
-		auto_free char *why = text_plain(str_or_empty(b->error), "");
 
 		if (b->error)
-			(void)fprintf(c->err, "WARNING! Image %s is not in the repository: %s\n",
-				      label, why);
+			cli_message(c, "WARNING! Image %s is not in the repository: %s", label,
+				    str_or_empty(b->error));
 	}
 }
 
@@ -51,12 +51,11 @@ int rebuild_images_print(struct cli *c, const struct rebuild_report *r, bool dry
 
 	LIST_EACH (image, &r->needed) {
 		auto_free char *label = image_label(image->name, image->id);
-		auto_free char *why = text_plain(str_or_empty(image->error), "");
 
 		if (image->error) {
 			(void)fflush(c->out);
-			(void)fprintf(c->err, "cannot load image %s from snapshot %.8s: %s\n",
-				      label, image->snapshot, why);
+			cli_message(c, "cannot load image %s from snapshot %.8s: %s", label,
+				    image->snapshot, str_or_empty(image->error));
 			status = 1;
 		} else if (image->present && !image->loaded) {
 			(void)fprintf(c->out, "Image %s is on this node already\n", label);

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/backup_access.h"
 #include "cli/swarm/backup_images.h"
@@ -15,11 +16,10 @@
 static void postdated_warn(struct cli *c, const struct restic_snapshot *s)
 {
 	if (s->time > clock_wall_ns() + LIMIT_DATE_FUTURE_S * NS_PER_SEC)
-		(void)fprintf(
-			c->err,
-			"WARNING! Snapshot %.8s is dated in the future. If an older version of "
-			"Shoal took it, it may not be the last one; see `shoal backup ls`.\n",
-			s->id);
+		cli_message(c,
+			    "WARNING! Snapshot %.8s is dated in the future. If an older version of "
+			    "Shoal took it, it may not be the last one; see `shoal backup ls`.",
+			    s->id);
 }
 
 static void choices_print(struct cli *c, const struct rebuild_slot *s, const char *name)
@@ -94,20 +94,14 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 			      r->state->id, time);
 	}
 	(void)fputc('\n', c->out);
-	if (r->unreadable) {
-		auto_free char *why = text_plain(r->unreadable, "");
-
-		(void)fprintf(c->err,
-			      "WARNING! A slot may have a newer snapshot than it gets: %s\n", why);
-	}
+	if (r->unreadable)
+		cli_message(c, "WARNING! A slot may have a newer snapshot than it gets: %s",
+			    r->unreadable);
 	LIST_EACH (s, &r->slots)
 		rebuild_slot_print(c, s, !r->unreadable);
 	(void)fflush(c->out);
-	STRS_EACH (warning, &r->warnings) {
-		auto_free char *plain = text_plain(warning, "");
-
-		(void)fprintf(c->err, "WARNING! %s\n", plain);
-	}
+	STRS_EACH (warning, &r->warnings)
+		cli_message(c, "WARNING! %s", warning);
 	if (flag_true(f, "take-over"))
 		(void)fputs("If a slot is still on a lost node, remove that node with `shoal node "
 			    "rm --force`, and repeat this command to restore the slot.\n",
@@ -198,8 +192,7 @@ int cli_backup_rebuild(struct cli *c, const struct flags *f)
 			status |= rebuild_slots_restore(c, &report, true);
 	}
 	if (status)
-		(void)fputs("The rebuild is incomplete. Repeat this command to continue.\n",
-			    c->err);
+		cli_message(c, "The rebuild is incomplete. Repeat this command to continue.");
 	table_done(&rebuild_report_table, &report);
 	return status;
 }

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
@@ -317,10 +318,8 @@ static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct
 			break;
 		if (up) {
 			LIST_EACH (p, &d->all) {
-				auto_free char *plain = text_plain(p->state, "");
-
 				if (p->result == DEPARTURE_OPEN)
-					(void)fprintf(d->c->err, "%s: %s\n", p->name, plain);
+					cli_message(d->c, "%s: %s", p->name, p->state);
 			}
 			return err_set(
 				e, -ETIMEDOUT,
@@ -336,8 +335,8 @@ static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct
 			       "`shoal status`",
 			       name);
 	if (d->node.status.state == NODE_DOWN)
-		(void)fprintf(d->c->err,
-			      "warning: node %s is down, so its containers may still run\n", name);
+		cli_message(d->c, "warning: node %s is down, so its containers may still run",
+			    name);
 	if (d->dns_kept)
 		return err_set(e, -EBUSY,
 			       "DNS records still send visitors to node %s, because no other node "
@@ -441,9 +440,9 @@ int cli_node_drain(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = drain_poll(&d, false, &e);
 	if (rc == 0 && !keeps && !d.node.drain_starts_first)
-		(void)fputs("warning: this manager's version replaces tasks in each service's own "
-			    "order; upgrade all managers\n",
-			    c->err);
+		cli_message(c,
+			    "warning: this manager's version replaces tasks in each service's own "
+			    "order; upgrade all managers");
 	if (rc == 0 && flag_true(f, "detach"))
 		(void)fprintf(c->out, "%s\n", f->args[0]);
 	else if (rc == 0)

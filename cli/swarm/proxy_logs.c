@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "cli/format/template.h"
 #include "cli/json_lines.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/removal_note.h"
 #include "cli/text.h"
@@ -48,10 +49,9 @@ static int access_print(const json_t *item, void *arg, struct err *e)
 	auto_free char *plain = NULL;
 
 	if (*view_text(item, "Warning")) {
-		plain = text_plain(view_text(item, "Warning"), "");
 		s->incomplete |= str_same(view_text(item, "Reason"), "incomplete");
 		(void)fflush(s->c->out);
-		(void)fprintf(s->c->err, "warning: %s\n", plain);
+		cli_message(s->c, "warning: %s", view_text(item, "Warning"));
 		return 0;
 	}
 	if (!str_is_set(s->format)) {

@@ -1,6 +1,7 @@
 /*
  * `quota set`, `ls` and `rm`.
  */
+#include "cli/message.h"
 #include "model/service/quota.h"
 
 #include <inttypes.h>
@@ -81,11 +82,8 @@ static int quota_send(struct cli *c, const char *name, const struct quota *q, st
 	if (call_body(&quota_spec_table, &q->spec, &body, e) < 0 ||
 	    call_read(c, "PUT", buf_text(&path), &body, &quota_answer_table, &answer, e) < 0)
 		return e->code;
-	STRS_EACH (warning, &answer.warnings) {
-		auto_free char *text = text_plain(warning, "");
-
-		(void)fprintf(c->err, "WARNING: %s\n", text);
-	}
+	STRS_EACH (warning, &answer.warnings)
+		cli_message(c, "WARNING: %s", warning);
 	table_done(&quota_answer_table, &answer);
 	(void)fprintf(c->out, "%s\n", name);
 	return 0;

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/swarm/swarm_spec.h"
 #include "cli/swarm/swarm_unlock.h"
@@ -186,11 +187,11 @@ static void publish_default_warn(struct cli *c, const char *value)
 	(void)fflush(c->out);
 	LIST_EACH (p, &on)
 		if (p->len && !net_ip_is_loopback(&p->ip) && !contains_node(p, &nodes))
-			(void)fprintf(
-				c->err,
+			cli_message(
+				c,
 				"warning: no node is known to have an address in %s. Unless one "
 				"has it on another interface, the ports that use the default "
-				"are closed %s; check --default-publish-on\n",
+				"are closed %s; check --default-publish-on",
 				net_prefix_format(p, text), on.n > 1 ? "there" : "on all nodes");
 	table_done(&list_node_table, &nodes);
 	free(on.v);
@@ -312,7 +313,7 @@ int cli_swarm_join(struct cli *c, const struct flags *f)
 	int rc;
 
 	if (flag_true(f, "token-stdin") && flag_is_set(f, "token")) {
-		(void)fprintf(c->err, "--token and --token-stdin are mutually exclusive\n");
+		cli_message(c, "--token and --token-stdin are mutually exclusive");
 		return 1;
 	}
 	if (flag_true(f, "token-stdin") && prompt_value(c, NULL, &token, &e) < 0)
@@ -394,7 +395,7 @@ int cli_swarm_update(struct cli *c, const struct flags *f)
 	for (size_t i = 0; i < f->n; i++)
 		given += f->values[i].set;
 	if (!given) {
-		(void)fprintf(c->err, "nothing to update: see 'shoal swarm update --help'\n");
+		cli_message(c, "nothing to update: see 'shoal swarm update --help'");
 		return 1;
 	}
 	if (flag_is_set(f, "encrypt") && encryption_update(c, f, &e) < 0)
@@ -424,7 +425,7 @@ int cli_swarm_join_token(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 
 	if (!manager && strcmp(role, "worker") != 0) {
-		(void)fprintf(c->err, "unknown role %s: it must be worker or manager\n", role);
+		cli_message(c, "unknown role %s: it must be worker or manager", role);
 		return 1;
 	}
 	if (flag_true(f, "rotate")) {

@@ -12,6 +12,7 @@
 #include "base/limits/client.h"
 #include "base/limits/daemon.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/swarm/swarm_spec.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -87,10 +88,10 @@ static void rotation_report_down(struct cli *c, struct rotation *r, const struct
 		return;
 	strs_add(&r->reported, n->o.id);
 	name = text_plain(str_or_empty(n->description.hostname), "");
-	(void)fprintf(c->err,
-		      "waiting for node %s, which is down; start it, or remove it with 'shoal node "
-		      "rm %s'\n",
-		      name, n->o.id);
+	cli_message(c,
+		    "waiting for node %s, which is down; start it, or remove it with 'shoal node "
+		    "rm %s'",
+		    name, n->o.id);
 	str_set(&r->shown, NULL); /* the next block goes below this line */
 }
 
@@ -178,8 +179,8 @@ static int rotation_wait(struct cli *c, bool quiet, struct err *e)
 	free(r.shown);
 	strs_done(&r.reported);
 	if (rc != 1 && rotation_interrupted) {
-		(void)fprintf(c->err, "Operation continuing in background. 'shoal info' shows when "
-				      "it has finished.\n");
+		cli_message(c, "Operation continuing in background. 'shoal info' shows when "
+			       "it has finished.");
 		return 0;
 	}
 	return rc < 0 ? err_wrap(e, "the rotation continues, but its progress is unknown") : 1;
@@ -216,9 +217,9 @@ static int ca_run(struct cli *c, const struct flags *f, struct err *e)
 	if (rc != 1 || quiet)
 		return rc;
 	if (isatty(fileno(c->err)))
-		(void)fprintf(c->err, "If the root has changed, so have the join tokens, and older "
-				      "backups can no longer take over the nodes. Take a new one "
-				      "with 'shoal swarm backup'.\n");
+		cli_message(c, "If the root has changed, so have the join tokens, and older "
+			       "backups can no longer take over the nodes. Take a new one "
+			       "with 'shoal swarm backup'.");
 	return ca_root_print(c, e);
 }
 

@@ -16,6 +16,7 @@
 #include "cli/each.h"
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
+#include "cli/message.h"
 #include "cli/swarm/cert_dir.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -98,8 +99,8 @@ void token_warnings_print(struct cli *c, const json_t *response)
 	const json_t *warnings = view_at(response, "Warnings");
 
 	for (size_t i = 0; i < json_array_size(warnings); i++)
-		(void)fprintf(c->err, "WARNING: %s\n",
-			      str_or_empty(json_string_value(json_array_get(warnings, i))));
+		cli_message(c, "WARNING: %s",
+			    str_or_empty(json_string_value(json_array_get(warnings, i))));
 }
 
 static int token_hand_over(struct cli *c, const struct http_answer *a, struct cert_dir *dir,

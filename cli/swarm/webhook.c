@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/env_file.h"
+#include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/views.h"
 
@@ -75,8 +76,7 @@ int cli_webhook_set(struct cli *c, const struct flags *f)
 	if (webhook_key_get(file, &key, &e) < 0 || webhook_send(c, buf_text(&path), &key, &e) < 0)
 		return cli_fail(c, &e);
 	if (!file) {
-		(void)fputs("Messages are signed with this key, which is not shown again:\n",
-			    c->err);
+		cli_message(c, "Messages are signed with this key, which is not shown again:");
 		(void)fprintf(c->out, "%s\n", buf_text(&key));
 		(void)fflush(c->out);
 	}
@@ -85,7 +85,7 @@ int cli_webhook_set(struct cli *c, const struct flags *f)
 			       "the webhook is set, but its test message failed and is retried");
 		return cli_fail(c, &e);
 	}
-	(void)fputs("The receiver has accepted a test message.\n", c->err);
+	cli_message(c, "The receiver has accepted a test message.");
 	return 0;
 }
 

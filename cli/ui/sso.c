@@ -16,6 +16,7 @@
 #include "cli/call.h"
 #include "cli/headers.h"
 #include "cli/login_dir.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/ui/loopback.h"
@@ -246,9 +247,9 @@ static void login_override_warn(struct cli *c, const struct cli_endpoint *to)
 	later.headers = NULL;
 	(void)headers_collect(c, &later, NULL);
 	if (!login_is_sent(c, &later))
-		(void)fputs("WARNING: other credentials override this sign-in; remove SHOAL_TOKEN, "
-			    "your Authorization header or your client certificate\n",
-			    c->err);
+		cli_message(c,
+			    "WARNING: other credentials override this sign-in; remove SHOAL_TOKEN, "
+			    "your Authorization header or your client certificate");
 	if (later.headers)
 		mem_burn(later.headers, strlen(later.headers));
 }

@@ -12,6 +12,7 @@
 #include "base/limits/monitoring.h"
 #include "base/limits/swarm/oidc.h"
 #include "base/str.h"
+#include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/ui/ui_peer.h"
 
@@ -83,8 +84,7 @@ int sso_callback_wait(struct cli *c, struct sso_callback *cb, struct err *e)
 		if (response_take(cb, line))
 			return 0;
 		if (*line)
-			(void)fputs("That is not the address at the end of this sign-in.\n",
-				    c->err);
+			cli_message(c, "That is not the address at the end of this sign-in.");
 		else if (!isatty(STDIN_FILENO) || fds[1].revents != POLLIN)
 			fds[1].fd = -1; /* the input has ended */
 	}

@@ -10,6 +10,7 @@
 #include "base/id.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/ui/loopback.h"
 #include "cli/ui/ui_server.h"
@@ -87,9 +88,8 @@ int cli_ui(struct cli *c, const struct flags *f)
 	(void)signal(SIGPIPE, SIG_IGN);
 	(void)signal(SIGCHLD, SIG_IGN); /* nothing waits for xdg-open or ssh */
 	(void)signal(SIGTTIN, SIG_IGN); /* keep serving as a background job */
-	(void)fprintf(c->err,
-		      "Open this link, which works once. Press Enter for another, or Ctrl-C to "
-		      "stop.\n");
+	cli_message(c, "Open this link, which works once. Press Enter for another, or Ctrl-C to "
+		       "stop.");
 	ui_link_renew(c, &server, browser_is_available() && !flag_true(f, "no-open"));
 	(void)ui_serve(c, &server, listener, &e);
 	return cli_fail(c, &e);

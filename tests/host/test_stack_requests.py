@@ -74,6 +74,16 @@ def send(stack, method, path, body=None):
         return response.status, " ".join(response.headers.get_all("Warning", []))
 
 
+def test_warnings_and_errors_reach_the_terminal_escaped(host, tmp_path):
+    odd, escaped = "a\x1b[2J\nb", r"a\x1b[2J\nb"
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"web": {**IDLE, "ports": [odd], odd: 1}}}))
+    for args in (["service", "create", "-d", "--no-resolve-image", "--replicas=0", f"--label=shoal.{odd}=1", IMAGE],
+                 ["stack", "config", "-c", "compose.yaml"]):
+        said = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{host.sock}", *args], cwd=tmp_path, env={},
+                              capture_output=True, text=True, check=False).stderr
+        assert escaped in said and "\x1b" not in said and "\nb" not in said
+
+
 def test_unset_variables_are_all_listed_and_nothing_is_deployed(host, tmp_path):
     stack = Stack(host)
     web = {**IDLE, "env_file": "web.env", "environment": {"A": "$IN_YAML", "B": "${OPTIONAL:-}"}}
