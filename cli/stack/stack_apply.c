@@ -134,6 +134,8 @@ static int network_ensure(struct cli *c, struct network_spec *spec, struct err *
 	if (rc <= 0)
 		return rc < 0 ? rc : network_compare(c, spec, e);
 	(void)fprintf(c->out, "Creating network %s\n", spec->name);
+	if (!spec->driver)
+		spec->driver = xstrdup("overlay");
 	rc = apply_create(c, "/networks/create", &network_spec_table, spec, NULL, e);
 	return rc < 0 ? err_wrap(e, "failed to create network %s", spec->name) : 0;
 }

@@ -255,6 +255,14 @@ static void mount_long(struct compose_project *p, const struct compose_node *n, 
 		compose_problem(p, n, "a bind mount must have a source");
 }
 
+static bool entry_repeats(const struct compose_node *list, size_t i)
+{
+	for (size_t k = 0; k < i; k++)
+		if (compose_equal(list->v[k], list->v[i]))
+			return true;
+	return false;
+}
+
 STACK_KEY(stack_volumes)
 {
 	struct service_maker *m = data;
@@ -262,8 +270,11 @@ STACK_KEY(stack_volumes)
 	if (n->type != COMPOSE_LIST)
 		compose_problem(p, n, "volumes must be a list");
 	for (size_t i = 0; n->type == COMPOSE_LIST && i < n->n; i++) {
-		struct mount *mount = LIST_ADD(&m->c->mounts);
+		struct mount *mount;
 
+		if (entry_repeats(n, i))
+			continue;
+		mount = LIST_ADD(&m->c->mounts);
 		if (n->v[i]->type == COMPOSE_TEXT)
 			mount_short(p, n->v[i], mount);
 		else

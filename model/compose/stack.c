@@ -235,6 +235,12 @@ static void network_make(struct compose_project *p, struct stack *s, const char 
 	strmap_set(&spec.labels, STACK_LABEL, s->name);
 	if (!spec.driver)
 		spec.driver = xstrdup("overlay");
+	/*
+	 * A bridge would connect only the tasks of one node. Without a driver, the managers create an
+	 * overlay network, and accept a bridge that exists.
+	 */
+	if (strcmp(spec.driver, "bridge") == 0 && !spec.options.n)
+		str_set(&spec.driver, NULL);
 	spec.scope = xstrdup("swarm");
 	*LIST_ADD(&s->networks) = spec;
 }

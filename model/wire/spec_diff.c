@@ -135,6 +135,8 @@ void spec_diff_networks(const struct network_spec *from, const struct network_sp
 
 static bool network_change_matters(const struct network_spec *wanted, const struct plan_change *c)
 {
+	if (strcmp(c->field, "Driver") == 0)
+		return wanted->driver || !str_same(c->to, "bridge");
 	if (str_has_prefix(c->field, "Labels."))
 		return c->from != NULL;
 	return wanted->ipam.config.n || !str_has_prefix(c->field, "IPAM.Config");

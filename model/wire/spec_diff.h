@@ -16,7 +16,8 @@ void spec_diff_networks(const struct network_spec *from, const struct network_sp
 			struct plan_changes *ret);
 /*
  * Returns -EINVAL, and names the Compose keys, if the existing network is not what `wanted` asks
- * for. It may have further labels, and any subnets if `wanted` names none.
+ * for. It may have further labels, any subnets if `wanted` names none, and be a bridge if
+ * `wanted` names no driver.
  */
 int spec_diff_network_check(const struct network_spec *wanted, const struct network_spec *existing,
 			    struct err *e);

@@ -54,7 +54,7 @@ VALUES = {
     "label_file": ["a.env"], "extends.service": "u", "extends.file": "other.yaml", "devices.source": "/dev/zero",
     "devices.target": "/dev/other", "permissions": "r", "configs.source": "m", "secrets.source": "m",
     "volumes.source": "m", "volumes.type": "tmpfs", "consistency": "cached", "propagation": "rslave",
-    "recursive": "disabled", "selinux": "z", "subpath": "bin", "networks.n.driver": "bridge",
+    "recursive": "disabled", "selinux": "z", "subpath": "bin", "networks.n.driver": "macvlan",
     "volumes.n.driver": "plugin", "volumes.n.driver_opts": {"type": "tmpfs", "device": "tmpfs"},
     "subnet": "10.77.0.0/24", "ip_range": "10.66.0.0/25", "gateway": "10.66.0.9", "aux_addresses": {"k": "10.66.0.8"},
     "n.name": "other-name", "external.name": "shared", "file": "value.txt", "n.environment": "VALUE",

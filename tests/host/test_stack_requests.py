@@ -204,6 +204,20 @@ def test_a_changed_network_is_refused_in_plans_and_deployments(stack):
     assert f"network {stack.name}_default has other settings" in stack.shoal("stack", "export")
 
 
+def test_a_plain_bridge_becomes_an_overlay_network_unless_it_exists(host, stack):
+    host.docker("network", "create", "--scope=swarm", "--driver=bridge", f"{stack.name}_old",
+                f"--label=com.docker.stack.namespace={stack.name}")
+    networks = {"new": {"driver": "bridge"}, "old": {"driver": "bridge"},
+                "local": {"driver": "bridge", "driver_opts": {"com.docker.network.bridge.enable_icc": "true"}}}
+    file = {"services": {"a": {**IDLE, "networks": list(networks)}}, "networks": networks}
+    stack.put(file, 201)
+    assert stack.warnings(file) == ""
+    drivers = [stack.caller.get(f"/networks/{stack.name}_{name}")["Driver"] for name in networks]
+    assert drivers == ["overlay", "bridge", "bridge"]
+    networks["old"] = {}
+    assert "cannot change driver of the existing network" in stack.refusal(file)
+
+
 def test_a_stack_of_docker_has_the_networks_of_its_file(host, stack, tmp_path):
     file = {"version": "3.9", "services": {"a": IDLE}, "networks": {"default": {
         "internal": True, "labels": {"a": "b"}, "ipam": {"config": [{"subnet": "10.88.0.0/24"}]}}}}

@@ -135,9 +135,11 @@ static void other_spellings_of_compose_are_applied(void **state)
 	const struct container_spec *c =
 		container_make(&m, A "    tty: y\n    mem_limit: 512Mi\n    ports: ['53:53/UDP']\n"
 				     "    userns_mode: host\n    entrypoint: ''\n    command: run\n"
-				     "    extra_hosts: ['h:192.0.2.1', 'h=2001:db8::1']\n");
+				     "    volumes: ['/a:/a', '/a:/a']\n"
+		      "    extra_hosts: ['h:192.0.2.1', 'h=2001:db8::1']\n");
 
 	assert_true(c->tty);
+	assert_int_equal(c->mounts.n, 1);
 	assert_int_equal(service(&m, "st_a")->task.resources->limits->memory, 512 << 20);
 	assert_string_equal(port_protocol_name(service(&m, "st_a")->endpoint->ports.v[0].protocol),
 			    "udp");
