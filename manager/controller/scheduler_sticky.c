@@ -539,6 +539,8 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		return true;
 	n = store_node(step->store, id);
 	own.ignores_pause = task_resumes(step->store, t, &set);
+	if (bound) /* the node checks, and knows of volumes that have only just arrived */
+		own.volumes = NULL;
 	if (n && scheduler_place_on(c->s, &own, id, &why)) {
 		task_assign(c, step, t, id, scheduler_given(c->s, 0));
 		decision_log(step, &t->o, "is assigned to node %s, %s", id,

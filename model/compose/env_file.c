@@ -246,9 +246,18 @@ static int assignment_evaluate(struct compose_assignment *a, enum compose_syntax
 int compose_env_evaluate(const char *name, struct compose_assignments *all,
 			 const struct strmap *vars, struct strmap *ret, struct err *e)
 {
-	LIST_EACH (a, all)
+	size_t bytes = 0;
+
+	LIST_EACH (a, all) {
 		if (assignment_evaluate(a, all->syntax, vars, ret, e) < 0)
 			return err_wrap(e, "%s:%zu", name, a->line);
+		bytes += strlen(str_or_empty(strmap_get(ret, a->name)));
+		if (bytes > LIMIT_COMPOSE_FILE)
+			return err_set(e, -EMSGSIZE,
+				       "%s:%zu: the file's values have more than %u bytes after "
+				       "expanding variables; repeat less",
+				       name, a->line, LIMIT_COMPOSE_FILE);
+	}
 	return 0;
 }
 

@@ -543,6 +543,9 @@ static int include_load(struct compose_project *p, struct compose_file *f,
 	scope->next = p->scopes;
 	p->scopes = scope;
 	rc = vars_load(p, f->vars, dirs.v[0], &env_files, &scope->vars, e);
+	LIST_EACH (v, &scope->vars) /* each entry has a copy of all variables */
+		if (rc == 0 && !compose_charge(&p->budget, 0, strlen(v->value)))
+			rc = compose_budget_err(e, n);
 	if (rc == 0)
 		rc = files_merge(p,
 				 &(struct file_group){&paths, dirs.v[0], &scope->vars, depth + 1},

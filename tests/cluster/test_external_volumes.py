@@ -38,9 +38,13 @@ def test_tasks_wait_for_the_volume_and_run_where_it_appears(swarm, mended, clien
     tasks = swarm.wait_running("m1", f"{client}_db", 1) + swarm.wait_running("m1", f"{client}_reader", 2)
     assert {task["NodeID"] for task in tasks} == {swarm.node_id("w1")} and holders(swarm, client) == ["w1"]
 
+    succeeds(shoal(swarm, "service", "scale", f"{client}_reader=0"))
+    succeeds(shoal(swarm, "service", "move", f"{client}_db.1", "m1"))
+    assert swarm.wait_running("m1", f"{client}_db", 1)[0]["NodeID"] == swarm.node_id("m1")
+
     # A volume that is added by hand is created, as in Docker.
     succeeds(shoal(swarm, "service", "update", f"--mount-add=source={client}-more,target=/more", f"{client}_db"))
-    assert holders(swarm, f"{client}-more") == ["w1"]
+    assert holders(swarm, f"{client}-more") == ["m1"]
 
 
 def test_a_node_does_not_create_the_volume_if_the_managers_cannot_tell(swarm, mended):

@@ -24,6 +24,8 @@ def removals(swarm, stack):
 
 def test_only_the_volumes_that_the_stack_has_created_are_deleted(swarm, tmp_path):
     swarm.ask("w1", "POST", "/volumes/create", {"Name": "a_before", "Labels": {LABEL: "a"}})
+    for node in "w1", "w2":
+        swarm.ask(node, "POST", "/volumes/create", {"Name": "a_outer"})
     (tmp_path / "file").write_text("stays")
     text = compose(ON_WORKERS, {
         "data": {}, "before": {}, "borrowed": {}, "held": {}, "outer": {"external": True, "name": "a_outer"},

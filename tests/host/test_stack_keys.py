@@ -228,6 +228,7 @@ def caller(tmp_path_factory):
         host.docker("tag", IMAGE, VALUES["a.image"])
         for name in "outside", "shared", "n":
             made.post("/networks/create", {"Name": name, "Driver": "overlay"})
+            made.post("/volumes/create", {"Name": name})
             for kind in "secrets", "configs":
                 made.post(f"/{kind}/create", {"Name": name, "Data": "eA=="})
         yield made

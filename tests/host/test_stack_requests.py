@@ -210,8 +210,7 @@ def test_a_plain_bridge_becomes_an_overlay_network_unless_it_exists(host, stack)
     networks = {"new": {"driver": "bridge"}, "old": {"driver": "bridge"},
                 "local": {"driver": "bridge", "driver_opts": {"com.docker.network.bridge.enable_icc": "true"}}}
     file = {"services": {"a": {**IDLE, "networks": list(networks)}}, "networks": networks}
-    stack.put(file, 201)
-    assert stack.warnings(file) == ""
+    assert stack.warnings(file) == stack.warnings(file) == ""
     drivers = [stack.caller.get(f"/networks/{stack.name}_{name}")["Driver"] for name in networks]
     assert drivers == ["overlay", "bridge", "bridge"]
     networks["old"] = {}

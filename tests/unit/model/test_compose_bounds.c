@@ -141,6 +141,23 @@ static void repeated_text(void **state)
 	}
 }
 
+static void the_expanded_values_of_an_env_file(void **state)
+{
+	for (unsigned extra = 0; extra < 2; extra++) {
+		auto_free char *env = xasprintf("A=%0*d\nB=$A\nC=$A\nD=${A}%s\n",
+						(int)LIMIT_COMPOSE_FILE / 4, 0, extra ? "x" : "");
+		struct made m;
+
+		make(&m, (const struct memory_file[]){{"c.yml", A}, {"/dir/.env", env}, {0}}, NULL);
+		if (extra)
+			assert_non_null(
+				strstr(m.e.msg, ".env:4: the file's values have more than"));
+		else
+			assert_sound(&m);
+		unmake(&m);
+	}
+}
+
 static void many_services_share_many_variables(void **state)
 {
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
@@ -249,6 +266,7 @@ int main(void)
 		TEST(files),
 		TEST(values),
 		TEST(repeated_text),
+		TEST(the_expanded_values_of_an_env_file),
 		TEST(many_services_share_many_variables),
 		TEST(a_merged_list),
 		TEST(a_list),
