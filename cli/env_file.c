@@ -20,18 +20,6 @@ static int decoded_read(const char *path, struct buf *ret, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot read %s", path) : encoding_to_utf8(path, ret, e);
 }
 
-static void line_ends_convert(struct buf *text)
-{
-	struct buf out = BUF_SECRET(text->len + 1);
-
-	for (struct text_lines l = TEXT_LINES(buf_text(text), text->len); text_line_next(&l);) {
-		(void)buf_add(&out, l.line, l.n);
-		(void)buf_addc(&out, '\n');
-	}
-	buf_done(text);
-	*text = out;
-}
-
 int text_file_read(const char *path, size_t max, char **ret, struct err *e)
 {
 	auto_buf text = BUF_SECRET(max);
@@ -40,7 +28,7 @@ int text_file_read(const char *path, size_t max, char **ret, struct err *e)
 		return 0;
 	if (decoded_read(path, &text, e) < 0)
 		return e->code;
-	line_ends_convert(&text);
+	text_line_ends_convert(&text);
 	*ret = buf_take(&text);
 	return 0;
 }
@@ -82,7 +70,7 @@ int env_file_read(const char *path, size_t max, enum compose_syntax syntax, stru
 	if (decoded_read(path, &text, e) < 0)
 		return e->code;
 	if (syntax == COMPOSE_SYNTAX_EARLIER)
-		line_ends_convert(&text);
+		text_line_ends_convert(&text);
 	if (compose_env_split(path, buf_text(&text), syntax, &all, e) < 0 ||
 	    compose_env_evaluate(path, &all, &(struct strmap){0}, ret, e) < 0)
 		return e->code;

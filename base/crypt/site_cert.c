@@ -14,6 +14,7 @@
 #include "base/crypt/x509_ca.h"
 #include "base/limits/swarm/acme.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 
 #define SITE_SKEW_NS (300 * NS_PER_SEC)
 #define SITE_SECURITY_BITS 112 /* OpenSSL's level 2, below which HAProxy refuses a chain */
@@ -70,9 +71,13 @@ static struct buf site_pem_separate(const void *file, size_t file_len, bool *ret
 	static const char joint[] = "----------BEGIN ";
 	const size_t dashes = strlen("-----");
 	auto_buf decoded = encoding_decoded(file, file_len);
-	struct buf ret = secret_buf_make(decoded.len + decoded.len / dashes);
-	const char *text = buf_text(&decoded), *end = text + decoded.len;
+	const char *text, *end;
+	struct buf ret;
 
+	text_line_ends_convert(&decoded);
+	ret = secret_buf_make(decoded.len + decoded.len / dashes);
+	text = buf_text(&decoded);
+	end = text + decoded.len;
 	for (const char *at; (at = memmem(text, (size_t)(end - text), joint, strlen(joint)));
 	     text = at + dashes) {
 		buf_add(&ret, text, (size_t)(at - text) + dashes);

@@ -57,6 +57,18 @@ void text_lines_advance(struct text_lines *l, const char *at)
 		continue;
 }
 
+void text_line_ends_convert(struct buf *text)
+{
+	struct buf out = BUF_SECRET(text->len + 1);
+
+	for (struct text_lines l = TEXT_LINES(buf_text(text), text->len); text_line_next(&l);) {
+		(void)buf_add(&out, l.line, l.n);
+		(void)buf_addc(&out, '\n');
+	}
+	buf_done(text);
+	*text = out;
+}
+
 size_t text_length_without_end(const char *text, size_t n)
 {
 	struct text_lines l = TEXT_LINES(text, n);

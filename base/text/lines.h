@@ -30,6 +30,8 @@ int text_lines_docker(const char *name, const char *text, size_t n, struct text_
 bool text_line_next(struct text_lines *l);
 /* Advances to the line that contains `at`. */
 void text_lines_advance(struct text_lines *l, const char *at);
+/* Ends each line of decoded text with LF, including the last. The result is wiped when released. */
+void text_line_ends_convert(struct buf *text);
 /* Returns the length of `n` bytes of text without the end of their last line. */
 size_t text_length_without_end(const char *text, size_t n);
 /* Trims the current line of white space, and of the byte order marks of files that were joined. */

@@ -100,6 +100,8 @@ def test_a_secret_variable_follows_its_rotation_and_is_in_no_message(shop):
     assert shop.value() == PASSWORD
     rotate(shop, name, f"{PASSWORD}-2")
     wait_for("the new value is deployed", lambda: shop.value() == f"{PASSWORD}-2", 120, show=shop.state)
+    rotate(shop, name, f"{PASSWORD}{{{{3")
+    wait_for("the value is no template", lambda: shop.value() == PASSWORD + '{{"{{"}}3', 120, show=shop.state)
     shown += shop.shoal("stack", "export", "--format=json", shop.name)
     shown += shop.push(compose(1, ports=["$PASSWORD"]), status=1)[1]
     assert "***" in shown and "shoal stack retry" in shop.problems()["commit-failed"]["Advice"]

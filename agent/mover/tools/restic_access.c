@@ -9,6 +9,7 @@
 #include "agent/tool/tool.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
+#include "base/text/lines.h"
 #include "model/swarm/restic_snapshot.h"
 
 /* Many others would make restic or the loader run a program, or read another file. */
@@ -28,12 +29,12 @@ static bool variable_is_one_of(const char *variable, const char *const *names)
 
 static int variables_split(struct restic_access *a, char *text, const char *command, struct err *e)
 {
-	while (text) {
-		char *line = strsep(&text, "\n");
+	for (struct text_lines l = TEXT_LINES(text, strlen(text)); text_line_next(&l);) {
+		char *line = text + (l.line - text);
 		/* Anything but a name in capitals may be a secret that was pasted by mistake. */
 		int name = (int)strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");
 
-		line[strcspn(line, "\r")] = '\0';
+		line[l.n] = '\0';
 		if (!*line || *line == '#')
 			continue;
 		if (!variable_is_one_of(line, credentials) && !variable_is_one_of(line, settings))

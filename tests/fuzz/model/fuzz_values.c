@@ -144,6 +144,7 @@ static void encoding_try(const char *text)
 	if (fuzz_accepted(encoding_to_utf8("file", &file, &e), &e))
 		assert(strlen(buf_text(&file)) == file.len &&
 		       utf8_is_valid(buf_text(&file), file.len));
+	text_line_ends_convert(&file);
 	assert(text_length_without_end(text, len) <= len);
 	(void)fuzz_accepted(text_lines_docker("file", text, len, &(struct text_lines){0}, &e), &e);
 	if (fuzz_accepted(text_value_read("file", &file, &e), &e))
