@@ -277,6 +277,10 @@ static bool proxy_step(struct proxy *p, uint64_t now_ms)
 	}
 	if (step == PROXY_STEP_IDLE)
 		proxy_trust_confirm(p);
+	if (step != PROXY_STEP_COMMAND)
+		proxy_cut_forget(p);
+	else if (proxy_cut_step(p, command))
+		return false;
 	if (step == PROXY_STEP_COMMAND)
 		proxy_call(p, command, proxy_on_reply);
 	else if (proxy_certificate_step(p))
@@ -411,6 +415,7 @@ void proxy_detach(struct engine *engine)
 	fd_watch_free(p->log);
 	fd_watch_free(p->ui);
 	fd_close_at(&p->dir);
+	proxy_cut_forget(p);
 	proxy_state_free(p);
 	proxy_config_free(p->config);
 	table_done(&proxy_traffic_table, &p->traffic);

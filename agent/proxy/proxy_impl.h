@@ -75,6 +75,15 @@ struct proxy_trust {
 	char *overlap;     /* as proxy_status.trusts_tasks */
 };
 
+/* See cut.c. */
+struct proxy_cut {
+	char *listing;   /* of HAProxy's streams, or NULL */
+	size_t searched; /* its bytes that were searched for the present server */
+	char *server;    /* the text by which a stream's details name that server */
+	int fd;          /* HAProxy's descriptor of the client whose stream is being queried */
+	ino_t inode;     /* its socket before the query */
+};
+
 struct proxy {
 	struct engine *engine;
 	char *path; /* of the tmpfs */
@@ -101,6 +110,7 @@ struct proxy {
 	uint16_t busy_port;
 	struct proxy_firewall firewall;
 	struct proxy_trust trust;
+	struct proxy_cut cut;
 	struct fd_watch *ui;
 
 	struct haproxy *processes; /* oldest first */
@@ -257,6 +267,13 @@ void proxy_trust_undo(struct proxy *p);
 void proxy_trust_confirm(struct proxy *p);
 /* Compares the trusted subnets with the node's addresses and bridges. */
 void proxy_trust_check(struct proxy *p);
+
+/* ---- cut.c ---- */
+
+/* Call it before sending `command`. Returns true if it has sent a query; call it again then. */
+bool proxy_cut_step(struct proxy *p, const char *command);
+/* Call it when no command is left. */
+void proxy_cut_forget(struct proxy *p);
 
 /* ---- claims.c ---- */
 

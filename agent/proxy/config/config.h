@@ -17,6 +17,8 @@
 #define PROXY_CLAIMS_TABLE "claims"
 /* The command that lists each route's count of requests that an untrusted peer has forwarded. */
 #define PROXY_CLAIMS_COMMAND "show table " PROXY_CLAIMS_TABLE
+/* The beginning of the command that ends the requests to a lost server, "BACKEND/SERVER". */
+#define PROXY_END_SESSIONS "shutdown sessions server "
 
 struct proxy_config;
 

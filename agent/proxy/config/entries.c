@@ -254,7 +254,7 @@ static void server_step(struct proxy_config *c, struct entry *x)
 			issue(c, "", "disable server %s", x->key);
 			x->stage = SERVER_DISABLED;
 		} else if (x->stage == SERVER_DISABLED && x->sessions == SESSIONS_TO_END) {
-			issue(c, "", "shutdown sessions server %s", x->key);
+			issue(c, "", PROXY_END_SESSIONS "%s", x->key);
 			x->sessions = SESSIONS_ENDED;
 		} else if (x->stage == SERVER_DISABLED && x->queue == &c->queues[QUEUE_DELETE]) {
 			issue(c, "Server deleted", "del server %s", x->key);
