@@ -445,6 +445,7 @@ static struct container *take_spec(struct container_create *spec)
 	c->config = spec->config;
 	c->host = spec->host;
 	c->networks = spec->networking;
+	c->limits_log = true;
 	*spec = (struct container_create){0};
 	return c;
 }

@@ -70,6 +70,7 @@ static const struct field container_fields[] = {
 	FIELD_BOOL(T, 0, remove_volumes, "RemovesVolumes", FIELD_OMIT),
 	FIELD_BOOL(T, 0, tmpfs_as_image, "TmpfsAsImage", FIELD_OMIT),
 	FIELD_BOOL(T, 0, link_local_closed, "LinkLocalClosed", FIELD_OMIT),
+	FIELD_BOOL(T, 0, limits_log, "LimitsLog", FIELD_OMIT),
 	FIELD_BOOL(T, 0, interrupted, "Interrupted", FIELD_OMIT),
 	FIELD_STR(T, 0, unreleased, "Unreleased", FIELD_OMIT),
 };

@@ -147,6 +147,8 @@ struct container {
 	bool tmpfs_as_image;
 	/* It may not connect to link-local addresses. False for containers from 0.4.0. */
 	bool link_local_closed;
+	/* Its json-file log is rotated unless max-size is set. False for containers from 0.4.0. */
+	bool limits_log;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
 	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_tasks.h */
 	enum container_phase phase;

@@ -1,12 +1,16 @@
 /*
- * What a log reader (engine_logs()) has left out.
+ * What a log reader (engine_logs()) has left out, and where another can continue.
  */
 #pragma once
+
+#include <stdint.h>
 
 struct engine_logs;
 
 /*
- * Returns why the reader skipped a file or its rest: -EBADMSG for a damaged one, another -errno, or
- * 0. Call it from the callback `end`.
+ * Returns the offset of the entry's end in its file. With its time, that identifies the entry. Call
+ * it from the callback `entry`.
  */
-int engine_logs_skipped(const struct engine_logs *l);
+int64_t engine_logs_position(const struct engine_logs *l);
+/* Explains the code with which a reader has failed, such as -ENODATA for deleted files. */
+const char *engine_logs_gap_text(int code);

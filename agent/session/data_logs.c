@@ -10,7 +10,8 @@
  * The logs of removed tasks come from the archive. There may be thousands, so each gets a feed only
  * when the merge reaches the time of its creation, and that feed is used again afterwards.
  *
- * For each task whose log is incomplete, one DATA_STDERR frame gives the reason as text.
+ * For each task whose log is incomplete, one DATA_STDERR frame gives the reason as text. If the
+ * log had the lines, DATA_SKIPPED follows.
  */
 #include "agent/session/data_logs.h"
 
@@ -24,6 +25,7 @@
 #include "agent/engine/engine_logs.h"
 #include "agent/session/data_access.h"
 #include "agent/session/data_stream.h"
+#include "base/clock.h"
 #include "base/limits/swarm/stream.h"
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
@@ -45,6 +47,8 @@ struct feed {
 	int64_t since;       /* as in struct data_task */
 	uint64_t skip;       /* entries that are still to be skipped */
 	uint64_t skip_first; /* its initial value */
+	uint64_t position;   /* as in struct data_task; with it, `skip` only says whether to skip */
+	bool sought, passed; /* it has skipped any entry, and one that is later than `since` */
 	int64_t tail;        /* how many of the last lines to send; negative for all */
 	bool final;          /* the task has ended, so no container will appear */
 	enum feed_state state;
@@ -67,6 +71,7 @@ struct data_call {
 	struct archive_listing *listing; /* while it is in progress */
 	struct archived_logs archived;
 	size_t archived_begun;
+	int64_t opened_ns;
 	bool open, caught_up, over;
 };
 
@@ -137,8 +142,11 @@ static void call_pump(struct data_call *c)
 	while (stream_writable(c->base.stream) && (f = feed_next(c)))
 		head_send(f);
 	if (!c->caught_up && all_past(c, false)) {
+		uint8_t opened[sizeof(uint64_t)];
+
 		c->caught_up = true;
-		(void)stream_send_copy(c->base.stream, DATA_CAUGHT_UP, NULL, 0);
+		le64_put(opened, (uint64_t)c->opened_ns);
+		(void)stream_send_copy(c->base.stream, DATA_CAUGHT_UP, opened, sizeof opened);
 	}
 	if (all_past(c, true)) {
 		c->over = true;
@@ -149,17 +157,48 @@ static void call_pump(struct data_call *c)
 
 /* ---- Reading ---- */
 
+static void feed_report_gap(struct feed *f, int rc)
+{
+	const struct data_call *c = f->call;
+	const char *why = engine_logs_gap_text(rc);
+	auto_free char *text = xasprintf("lines of task %.64s are missing: %s", f->task, why);
+
+	for (const struct feed *other = c->feeds; other < c->feeds + c->n; other++)
+		if (other->incomplete && strcmp(other->task, f->task) == 0)
+			return;
+	f->incomplete = true;
+	(void)stream_send_copy(c->base.stream, DATA_STDERR, why, strlen(why));
+	if (rc != -ENOSYS)
+		(void)stream_send_copy(c->base.stream, DATA_SKIPPED, text, strlen(text));
+}
+
 /* Returns whether the manager already has the entry, as it does up to the last one it received. */
 static bool is_known(struct feed *f, int64_t time_ns)
 {
 	if (!f->skip)
 		return false;
-	if (time_ns > f->since) { /* that entry has been rotated away */
+	if (time_ns > f->since && !(f->position && f->sought)) {
+		/* That entry has been rotated away, or is from an earlier container. */
+		if (f->position && f->created_ns <= f->since)
+			feed_report_gap(f, -ENODATA);
 		f->skip = 0;
 		return false;
 	}
-	f->skip -= time_ns == f->since;
+	f->sought = true;
+	f->passed |= time_ns > f->since;
+	if (time_ns == f->since && !f->position)
+		f->skip--;
+	else if (time_ns == f->since && (uint64_t)engine_logs_position(f->logs) == f->position)
+		f->skip = 0;
 	return true;
+}
+
+/* Handles the end of the existing entries, which should have had the manager's last one. */
+static void feed_search_end(struct feed *f)
+{
+	if (f->skip && f->passed)
+		feed_report_gap(f, -ENODATA);
+	f->skip = 0;
 }
 
 static void feed_on_details(void *arg, const char *text)
@@ -179,6 +218,7 @@ static bool logs_on_entry(void *arg, int stream, int64_t time_ns, const char *p,
 				      .stream = stream == ENGINE_STDERR ? 2 : 1,
 				      .time = time_ns,
 				      .text = {xmemdup(p, n), n},
+				      .position = (uint64_t)engine_logs_position(f->logs),
 				      .details = TAKE_PTR(f->details),
 				      .origin = TAKE_PTR(f->origin)};
 	call_pump(f->call);
@@ -190,31 +230,18 @@ static void on_caught_up(void *arg)
 {
 	struct feed *f = arg;
 
+	feed_search_end(f);
 	f->state = FEED_LIVE;
 	call_pump(f->call);
-}
-
-static void feed_report_gap(struct feed *f, int rc)
-{
-	const struct data_call *c = f->call;
-	const char *why = rc == -ENOSYS    ? "the log driver keeps no lines"
-			  : rc == -EBADMSG ? "a compressed file is damaged"
-					   : strerror(-rc);
-
-	for (const struct feed *other = c->feeds; other < c->feeds + c->n; other++)
-		if (other->incomplete && strcmp(other->task, f->task) == 0)
-			return;
-	f->incomplete = true;
-	(void)stream_send_copy(c->base.stream, DATA_STDERR, why, strlen(why));
 }
 
 static void logs_on_end(void *arg, const struct err *e)
 {
 	struct feed *f = arg;
-	int rc = e ? e->code : engine_logs_skipped(f->logs);
 
-	if (rc < 0)
-		feed_report_gap(f, rc);
+	if (e)
+		feed_report_gap(f, e->code);
+	feed_search_end(f);
 	engine_logs_close(TAKE_PTR(f->logs));
 	f->state = FEED_ENDED;
 	call_pump(f->call);
@@ -265,6 +292,8 @@ static void feed_poll(struct feed *f)
 		feed_begin(f, c, NULL);
 	else if (!waits)
 		f->state = FEED_ENDED;
+	else
+		f->tail = -1; /* all of its lines will be new */
 }
 
 static void feed_done(struct feed *f)
@@ -311,6 +340,7 @@ static bool archived_feed_init(struct data_call *c, struct feed *f, const struct
 			return false;
 		f->since = named->since;
 		f->skip = named->skip_first;
+		f->position = named->position;
 		f->tail = named->tail;
 	}
 	return true;
@@ -340,8 +370,12 @@ static void archive_listed(void *arg, int status, struct archived_logs *logs)
 
 	c->listing = NULL;
 	c->archived = *logs;
-	if (status < 0)
+	if (status < 0) {
+		auto_free char *text = xasprintf("cannot list the logs of removed tasks: %s", why);
+
 		(void)stream_send_copy(c->base.stream, DATA_STDERR, why, strlen(why));
+		(void)stream_send_copy(c->base.stream, DATA_SKIPPED, text, strlen(text));
+	}
 	call_pump(c);
 }
 
@@ -371,6 +405,7 @@ static void logs_on_open(struct stream *s, void *data)
 	if (!data_stream_open(&c->base))
 		return;
 	c->open = true;
+	c->opened_ns = clock_wall_ns();
 	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++)
 		feed_poll(f);
 	if (c->base.request.archive)
@@ -439,6 +474,7 @@ static void feeds_create(struct data_call *c, const struct data_request *r)
 					      .since = t->since,
 					      .skip = t->skip,
 					      .skip_first = t->skip,
+					      .position = t->position,
 					      .final = t->final,
 					      .tail = r->all || t->skip ? -1 : (int64_t)r->tail};
 		}

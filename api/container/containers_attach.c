@@ -104,6 +104,7 @@ static bool attach_out_flush(struct attaching *a)
 /* Replay */
 
 static void stream_begin(struct attaching *a);
+static void fail_inband(struct attaching *a, const struct err *e);
 
 static void attach_finish(struct attaching *a)
 {
@@ -129,7 +130,9 @@ static void replay_end(void *arg, const struct err *e)
 	struct attaching *a = arg;
 
 	engine_logs_close(TAKE_PTR(a->logs));
-	if (attach_out_flush(a))
+	if (e)
+		fail_inband(a, e);
+	else if (attach_out_flush(a))
 		stream_begin(a);
 }
 
@@ -452,7 +455,8 @@ static void attach_hijack(struct api_req *r, struct attaching *a)
 					  .eof = on_eof,
 					  .drain = attach_on_drain,
 					  .lost = attach_on_lost,
-					  .data = a};
+					  .data = a,
+					  .keeps_input = a->exec};
 
 	if (a->ws)
 		http_reply_bare(r->http, &cb);

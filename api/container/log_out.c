@@ -110,6 +110,7 @@ void log_out_error(struct log_out *o, const char *why)
 		(void)buf_adds(&o->waiting, "}\n");
 		return;
 	}
+	o->failed = o->raw;
 	containers_frame_add(&o->waiting, o->raw, FRAME_ERROR, text, strlen(text));
 }
 
@@ -125,7 +126,9 @@ bool log_out_flush(struct log_out *o)
 
 void log_out_end(struct log_out *o)
 {
-	if (o->stream)
+	if (o->stream && o->failed)
+		http_stream_fail(TAKE_PTR(o->stream));
+	else if (o->stream)
 		http_stream_end(TAKE_PTR(o->stream));
 }
 

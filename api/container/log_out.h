@@ -14,6 +14,7 @@ struct log_out {
 	struct buf waiting;         /* output that did not fit into the client's queue */
 	const char *json;           /* a type from api/json_stream.h, or NULL for text */
 	bool raw, timestamps;
+	bool failed; /* a terminal's log has no error frame, so the response must be cut off */
 };
 
 void log_out_init(struct log_out *o, bool raw, bool timestamps);

@@ -302,7 +302,9 @@ static void on_written(uv_write_t *req, int status)
 	free(w);
 	if (status == 0 && h->first)
 		status = write_first(h);
-	if (status < 0) {
+	if (status < 0 && h->cb.keeps_input && !h->eof && !h->closing) {
+		writes_drop(h, &h->first); /* the end of the input reports the disconnect */
+	} else if (status < 0) {
 		notify_lost(h);
 		if (h->closing)
 			close_now(h);

@@ -32,7 +32,7 @@ struct http_stream {
 	struct buf queue;
 	size_t off;
 	struct buf filtered; /* taken from the queue, and not yet sent */
-	bool ended, aborted, lost, refused;
+	bool ended, failed, aborted, lost, refused;
 	void (*drain)(struct http_stream *st, void *data);
 	void *drain_data;
 	const void *heartbeat; /* or NULL */
@@ -343,6 +343,12 @@ void http_stream_end(struct http_stream *st)
 	stream_finish(st);
 }
 
+void http_stream_fail(struct http_stream *st)
+{
+	st->failed = true;
+	http_stream_end(st);
+}
+
 void http_stream_abort(struct http_stream *st)
 {
 	st->aborted = true;
@@ -408,7 +414,7 @@ static ssize_t stream_read(void *cls, uint64_t pos, char *to, size_t max)
 	if (st->queue.len > st->off)
 		return (ssize_t)stream_take(st, to, max);
 	if (st->ended)
-		return MHD_CONTENT_READER_END_OF_STREAM;
+		return st->failed ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;
 	http_conn_suspend(c, EPOLLRDHUP);
 	return 0;
 }

@@ -152,6 +152,8 @@ void http_stream_on_drain(struct http_stream *st, void (*drain)(struct http_stre
 /* http_stream_end() finishes the response after the queue; http_stream_abort() cuts it off. */
 void http_stream_end(struct http_stream *st);
 void http_stream_abort(struct http_stream *st);
+/* Cuts the response off after the queue. */
+void http_stream_fail(struct http_stream *st);
 
 /*
  * Callbacks for a hijacked connection. The response is "101 UPGRADED" if the client requested an
@@ -168,6 +170,7 @@ struct http_hijack_cb {
 	/* Called at most once, on disconnect or shutdown. It must call http_hijack_close(). */
 	void (*lost)(struct http_hijack *h, void *data);
 	void *data;
+	bool keeps_input; /* after a disconnect, `lost` waits until the client's input was read */
 };
 void http_reply_hijack(struct http_req *req, const char *type, const struct http_hijack_cb *cb);
 /* Like http_stream_write(), with a queue of LIMIT_HTTP_STREAM bytes. */

@@ -134,11 +134,28 @@ const char *removed_task_remember(const struct part *p, const struct data_entry 
 	return known ? known->origin.service : NULL;
 }
 
-/* A reader that asked for a removed service or task must learn that its log was cut short. */
+/*
+ * A reader that asked for a removed service or task must learn that its log was cut short. The logs
+ * of a removed node no longer exist, so a service's log is complete without them.
+ */
 bool removed_part_is_optional(const struct part *p)
 {
+	if (p->removed && p->logs->service)
+		return true;
 	return p->pending.request.archive &&
 	       p->pending.request.tasks.n == (p->logs->options.removed ? 0 : p->discovered);
+}
+
+/* Returns whether a task of the part's removed node may have written any of the requested lines. */
+static bool removed_node_had_lines(const struct part *p)
+{
+	LIST_EACH (at, &p->pending.request.tasks) {
+		const struct task *t = store_task(manager_store(p->logs->manager), at->task);
+
+		if (t && MAX_OF(t->o.updated, t->status.timestamp) >= p->logs->options.since_ns)
+			return true;
+	}
+	return false;
 }
 
 void removed_part_on_missing(struct part *p)
@@ -150,7 +167,11 @@ void removed_part_on_missing(struct part *p)
 	/* Otherwise the end of the stream reports it. */
 	if (!l->ops->warning || !removed_part_is_optional(p))
 		return;
-	text = xasprintf("node %s is not available, so lines of removed tasks may be missing",
+	if (p->removed && !removed_node_had_lines(p))
+		return;
+	text = xasprintf(p->removed ? "node %s was removed, and with it the logs of its tasks"
+				    : "node %s is not available, so lines of removed tasks may be "
+				      "missing",
 			 n && str_is_set(n->description.hostname) ? n->description.hostname
 								  : p->node);
 	l->ops->warning(l->arg, text);

@@ -22,6 +22,7 @@
 #include "model/wire/log_archive.h"
 
 #define CHECK_MS 250 /* how often unconnected parts are checked */
+#define REPORT_MAX 300u /* bytes of a node's text */
 #define MISSING_MAX (16u << 10)
 #define TURN_BYTES (256u << 10) /* of queued entries, before yielding to the event loop */
 
@@ -97,7 +98,7 @@ static bool is_hopeless(const struct service_logs *l, const struct part *p)
 {
 	if (!p->missing)
 		return false;
-	if (!l->options.follow || l->gone || is_abandoned(l))
+	if (!l->options.follow || l->gone || p->removed || is_abandoned(l))
 		return true;
 	LIST_EACH (t, &p->pending.request.tasks)
 		if (!t->final)
@@ -109,6 +110,10 @@ static bool logs_is_over(const struct service_logs *l)
 {
 	if (l->failed || l->stopped)
 		return true;
+	/* A follower must learn of a gap when it reaches it, because it may never reach an end. */
+	for (const struct part *p = l->parts; l->options.follow && p; p = p->next)
+		if (p->skipped && !p->first)
+			return true;
 	if (l->options.follow && (l->task ? is_awaited(l) : !l->gone))
 		return false;
 	for (const struct part *p = l->parts; p; p = p->next)
@@ -127,10 +132,13 @@ static char *missing_text(const struct service_logs *l)
 		const struct node *n = store_node(manager_store(l->manager), p->node);
 		const char *sign = "tasks ";
 
+		if (p->skipped)
+			buf_addf(&text, "%s%s", text.len ? ", " : "", p->skipped);
 		if (!p->missing || p->ended || removed_part_is_optional(p) ||
 		    p->pending.request.access)
 			continue;
-		buf_addf(&text, "%snode %s is not available (", text.len ? ", " : "", p->node);
+		buf_addf(&text, "%snode %s %s (", text.len ? ", " : "", p->node,
+			 n ? "is not available" : "was removed");
 		if (n && str_is_set(n->description.hostname))
 			buf_addf(&text, "host %s; ", n->description.hostname);
 		LIST_EACH (t, &p->pending.request.tasks) {
@@ -229,6 +237,7 @@ static bool position_note(struct part *p, const struct data_entry *d)
 		return false;
 	t->skip = t->since == d->time ? t->skip + 1 : 1;
 	t->since = d->time;
+	t->position = d->position;
 	return true;
 }
 
@@ -261,6 +270,32 @@ static void logs_entry_read(struct part *p, const struct frame_view *f)
 	}
 }
 
+/* From now on, a reconnection must not apply --tail again to the tasks that have been silent. */
+static void part_caught_up(struct part *p, const struct frame_view *f)
+{
+	struct data_request *r = &p->pending.request;
+
+	p->caught_up = true;
+	if (r->archive) /* later tasks get parts of their own */
+		r->archive->discover = false;
+	if (r->all || r->access || f->len < sizeof(uint64_t))
+		return;
+	r->all = true;
+	LIST_EACH (t, &r->tasks)
+		if (!t->skip)
+			t->since = MAX_OF(t->since, (int64_t)le64_get(f->payload));
+}
+
+static void part_skipped(struct part *p, const struct frame_view *f)
+{
+	if (!p->skipped)
+		p->skipped = xstrndup(f->len ? (const char *)f->payload : "", MIN_OF(f->len, REPORT_MAX));
+	if (!p->logs->options.follow)
+		return;
+	p->ended = true;
+	stream_close(p->stream, 0, NULL);
+}
+
 static void part_recv(struct stream *s, const struct frame_view *f, void *data)
 {
 	struct part *p = data;
@@ -270,15 +305,16 @@ static void part_recv(struct stream *s, const struct frame_view *f, void *data)
 		logs_entry_read(p, f);
 		break;
 	case DATA_CAUGHT_UP:
-		p->caught_up = true;
-		if (p->pending.request.archive) /* later tasks get parts of their own */
-			p->pending.request.archive->discover = false;
+		part_caught_up(p, f);
+		break;
+	case DATA_SKIPPED:
+		part_skipped(p, f);
 		break;
 	case DATA_STDERR:
 		p->unreadable++;
 		(void)snprintf(p->unreadable_why, sizeof p->unreadable_why,
 			       "cannot read the log: %.*s",
-			       (int)MIN_OF((size_t)f->len, (size_t)100),
+			       (int)MIN_OF((size_t)f->len, (size_t)160),
 			       f->len ? (const char *)f->payload : "");
 		break;
 	case DATA_END:
@@ -329,6 +365,7 @@ static void part_free(struct part *p)
 	data_request_done(manager_services(p->logs->manager)->data, &p->pending);
 	while (p->first)
 		logs_queue_pop(p);
+	free(p->skipped);
 	free(p);
 }
 
@@ -369,6 +406,7 @@ struct part *logs_part_new(struct service_logs *l, const char *node)
 	p->last = &p->first;
 	(void)snprintf(p->node, sizeof p->node, "%s", node);
 	p->requested_ms = world_mono_ms(world_of(l));
+	p->removed = !store_node(manager_store(l->manager), node);
 	p->pending.taken = part_taken;
 	r->node = xstrdup(node);
 	r->follow = l->options.follow;
@@ -394,7 +432,7 @@ static void parts_prune(struct service_logs *l)
 	struct part **at = &l->parts, *p;
 
 	while ((p = *at)) {
-		bool kept = !p->ended || p->first || p->stream;
+		bool kept = !p->ended || p->first || p->stream || p->skipped;
 
 		LIST_EACH (t, &p->pending.request.tasks)
 			kept = kept || store_task(manager_store(l->manager), t->task);

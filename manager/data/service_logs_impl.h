@@ -27,7 +27,9 @@ struct part {
 	size_t discovered; /* the request's tasks that the node has added */
 	uint64_t requested_ms;
 	uint64_t unreadable; /* tasks whose logs the node reports as incomplete */
-	char unreadable_why[128];
+	char unreadable_why[192];
+	char *skipped; /* the first report of missing lines, or NULL */
+	bool removed;  /* its node had left the swarm, with its logs, before the part began */
 	struct part *next;
 };
 

@@ -94,6 +94,7 @@ static void task_later(struct service_logs *l, const struct task *t)
 		return;
 	p = logs_part_new(l, t->node);
 	p->caught_up = true; /* a new task has no backlog to wait for */
+	p->pending.request.all = true;
 	logs_part_add(l, p, t);
 	logs_part_request(p);
 }

@@ -11,6 +11,7 @@ static const struct field data_task_fields[] = {
 	FIELD_I64(T, 2, since, NULL, 0),
 	FIELD_U64(T, 3, skip, NULL, 0),
 	FIELD_BOOL(T, 4, final, NULL, 0),
+	FIELD_U64(T, 5, position, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(data_task, data_task_fields, TABLE_REST(data_task));

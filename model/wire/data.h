@@ -14,6 +14,7 @@
  * Logs:
  *                     <----------------------   ENTRY ..., CAUGHT_UP, ENTRY ..., END
  *   TASK_FINAL        ---------------------->
+ *                     <----------------------   SKIPPED, if lines are missing
  * Exec:
  *   EXEC              ---------------------->
  *                     <----------------------   OPEN, or EXIT with an error
@@ -36,7 +37,8 @@ enum data_frame {
 	DATA_DROP = 2,         /* struct data_request; only its ID is used */
 	DATA_TICKET = 3,       /* struct data_ticket; the agent's first frame */
 	DATA_ENTRY = 4,        /* struct data_entry */
-	DATA_CAUGHT_UP = 5,    /* no payload; existing entries are sent, and new ones follow */
+	/* Existing entries are sent, and new ones follow. Optional u64: when the node began, in ns. */
+	DATA_CAUGHT_UP = 5,
 	DATA_END = 6,          /* no payload; no more entries follow */
 	DATA_TASK_FINAL = 7,   /* struct data_task; stop waiting for this task's container */
 	DATA_EXEC = 8,         /* struct data_exec; the manager's first frame */
@@ -49,6 +51,8 @@ enum data_frame {
 	DATA_RESIZE = 15,   /* u32 rows, u32 columns */
 	DATA_EXIT = 16,     /* struct data_exit; the last frame */
 	DATA_TRANSFER = 17, /* struct transfer_request; the manager's first frame */
+	DATA_INPUT_READ = 18, /* no payload; a task's own command has begun to read its input */
+	DATA_SKIPPED = 19,    /* text that says which lines of a log are missing */
 };
 
 /* The purpose of a request. These numbers are on the wire; a node ignores unknown ones. */
@@ -59,11 +63,15 @@ enum data_kind {
 	DATA_KIND_ACCESS_LOG = 3, /* the proxy's; it has the frames of logs */
 };
 
-/* Where to resume a task's log: skip entries before `since`, and the first `skip` at that time. */
+/*
+ * Where to resume a task's log: after the entry with the time `since` and this `position`. Without
+ * a position, skip the entries before `since`, and the first `skip` at that time.
+ */
 struct data_task {
 	char *task;
 	int64_t since; /* ns */
 	uint64_t skip;
+	uint64_t position;
 	bool final; /* the task has ended, so do not wait for a missing container */
 	struct table_rest *rest;
 };
@@ -123,13 +131,16 @@ struct data_entry {
 	int64_t time;    /* ns */
 	struct bytes text;
 	char *details;     /* "a=1,b=2" with URL-encoded names and values, or NULL */
-	uint64_t position; /* in the access log: where to resume after this entry, or 0 */
+	uint64_t position; /* where to resume after this entry, or 0 */
 	struct archive_origin *origin; /* log_archive.h; usually NULL */
 	struct table_rest *rest;
 };
 extern const struct table data_entry_table;
 
-/* The process to run. `config` is a struct exec_config (model/host/exec.h) as JSON. */
+/*
+ * The process to run. `config` is a struct exec_config (model/host/exec.h) as JSON. Without a
+ * command, it means the task's own, which has not started yet.
+ */
 struct data_exec {
 	struct bytes config;
 	uint32_t rows, cols; /* the terminal's size; 0 uses the size in `config` */

@@ -5,6 +5,7 @@ what becomes of it when the daemon, its client, its shim or its container goes.
 """
 
 import concurrent.futures
+import contextlib
 import json
 import os
 import pty
@@ -234,6 +235,20 @@ def test_input_and_its_end_arrive_if_the_client_leaves_during_the_start(daemon, 
         with daemon.hijack(f"/exec/{ident}/start", {})[0] as stream:
             stream.sendall(b"%d" % turn if turn else b"")
         assert ended(daemon, ident)["ExitCode"] == turn
+
+
+@pytest.mark.slow
+def test_input_arrives_if_the_client_leaves_while_neither_side_reads(daemon, box):
+    script = "yes & until [ -e /tmp/read ]; do sleep 0.1; done; wc -c >/tmp/size; kill $!"
+    ident, sent = create(daemon, box, ["sh", "-c", script], stdin=True), 0
+    with daemon.hijack(f"/exec/{ident}/start", {})[0] as stream:
+        stream.settimeout(2)
+        with contextlib.suppress(TimeoutError):
+            while True:
+                sent += stream.send(bytes(4096))
+    daemon.docker("exec", box, "touch", "/tmp/read")
+    ended(daemon, ident)
+    assert daemon.docker("exec", box, "cat", "/tmp/size") == str(sent)
 
 
 @pytest.mark.slow

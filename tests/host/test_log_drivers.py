@@ -100,7 +100,9 @@ def test_rotated_files_are_compressed_and_read(daemon, name, driver, prefix, fil
     assert bool(daemon.docker("inspect", "-f", "{{.LogPath}}", name)) == (driver == "json-file")
 
     next(directory.glob("*.3.gz")).write_bytes(b"\x1f\x8b damaged")
-    assert daemon.docker("logs", name).split()[-400:] == [str(n) for n in range(1601, 2001)]
+    done = daemon.run("logs", name)
+    assert done.stdout.split()[-400:] == [str(n) for n in range(1601, 2001)]
+    assert done.returncode == 1 and "a compressed file is damaged" in done.stderr
 
 
 def test_a_follower_misses_nothing_during_rotation_and_compression(daemon, name):

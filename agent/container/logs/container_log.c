@@ -90,6 +90,16 @@ static void forward_set_container(const struct container *c, const char *attribu
 	f->created = xstrdup(created);
 }
 
+/* LogConfig does not show the default, because Terraform would take it for a changed setting. */
+static void rotation_default_apply(const struct strmap *options, struct log_rotation *r)
+{
+	if (strmap_get(options, "max-size"))
+		return;
+	r->max_size = LIMIT_LOG_FILE_SIZE;
+	if (!strmap_get(options, "max-file"))
+		r->max_file = LIMIT_LOG_FILES_KEPT;
+}
+
 int container_log_configure(const struct engine *engine, const struct container *c,
 			    const char *attributes, struct shim_log_config *ret, struct err *err)
 {
@@ -107,6 +117,8 @@ int container_log_configure(const struct engine *engine, const struct container 
 	rc = log_options_read(driver, &c->host.log.config, &o, err);
 	if (rc < 0)
 		return rc;
+	if (c->limits_log && driver->kind == LOG_KIND_JSON)
+		rotation_default_apply(&c->host.log.config, &o.file);
 	rotation = driver->forwards ? &o.cache : &o.file;
 	ret->path = container_log_path(engine, c);
 	if (ret->path) {

@@ -4,6 +4,8 @@
  * A reader goes through the rotated files and then the current one, from the start or from the last
  * N lines, and can follow new lines. The thread pool reads fixed-size chunks (log_cursor.h). The
  * event loop splits them into entries as fast as the client accepts them.
+ *
+ * A reader that has had to skip lines ends with an error.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -38,12 +40,15 @@ struct engine_logs {
 	/* The job owns these while it runs. */
 	struct log_cursor cursor;
 	bool opened, all_read;
+	bool holds, reads; /* what the job is to do */
 	struct buf text; /* data read; the first `used` bytes were delivered */
 	size_t used;
+	int64_t end;   /* the offset in its file at which `text` ends */
 	int64_t lines; /* taken from `text` so far */
 
 	uv_fs_event_t watch;
 	bool watching, working, deferring, changed, ended, paused, finished, caught_up;
+	bool rotated; /* files have been renamed since the last job began */
 	struct engine_logs *prev, *next;
 };
 
@@ -57,15 +62,24 @@ static void logs_read_run(struct job *j)
 
 	if (!l->opened)
 		(void)log_cursor_start(&l->cursor, l->options.tail);
+	if (l->holds || (!l->opened && l->cursor.part.rotated))
+		log_cursor_hold(&l->cursor);
 	l->opened = true;
-	if (buf_reserve(&l->text, PIECE) < 0)
+	if (!l->reads || buf_reserve(&l->text, PIECE) < 0)
 		return;
 	do { /* Most archived logs are short, so one job also finds their end. */
 		n = log_cursor_read(&l->cursor, l->text.p + l->text.len, space);
-		l->text.len += (size_t)MAX_OF(n, 0);
-	} while (n > 0 && !l->dir && (space -= (size_t)n));
+		if (n <= 0)
+			break;
+		if (space < PIECE && l->cursor.at == n) { /* `end` describes only one file */
+			l->cursor.at = 0;
+			break;
+		}
+		l->text.len += (size_t)n;
+		l->end = l->cursor.at;
+	} while (!l->dir && (space -= (size_t)n));
 	if (n < 0)
-		j->status = err_code(&j->err, (int)n, "cannot read the log %s", l->cursor.path);
+		j->status = (int)n;
 	l->all_read = n == 0;
 }
 
@@ -108,12 +122,19 @@ static void unlink_logs(struct engine_logs *l)
 	container_touch(TAKE_PTR(l->live));
 }
 
-static void logs_finish(struct engine_logs *l, const struct err *err)
+/* `rc` is -errno if it cannot continue. Otherwise it fails only if it has skipped a file. */
+static void logs_finish(struct engine_logs *l, int rc)
 {
+	struct err e = ERR_INIT;
+
 	if (l->finished || !l->ops)
 		return;
 	l->finished = true;
-	l->ops->end(l->arg, err);
+	if (rc == 0 && !l->working)
+		rc = l->cursor.skipped;
+	if (rc < 0)
+		(void)err_set(&e, rc, "lines of the log are missing: %s", engine_logs_gap_text(rc));
+	l->ops->end(l->arg, rc < 0 ? &e : NULL);
 }
 
 static void details_add(struct buf *ret, const char *text)
@@ -216,7 +237,7 @@ static bool logs_deliver(struct engine_logs *l)
 
 		/* The container may have written more since the last lines were found. */
 		if (!l->options.follow && l->lines == l->options.tail) {
-			logs_finish(l, NULL);
+			logs_finish(l, 0);
 			return false;
 		}
 		if (!end) {
@@ -235,11 +256,13 @@ static bool logs_deliver(struct engine_logs *l)
 		if (!l->ops)
 			return false;
 		if (rc == 2) {
-			logs_finish(l, NULL);
+			logs_finish(l, 0);
 			return false;
 		}
 		if (rc == 1) {
 			l->paused = true;
+			if (l->rotated)
+				defer(l);
 			return false;
 		}
 	}
@@ -253,19 +276,21 @@ static void read_done(struct job *j)
 
 	l->working = false;
 	if (j->status < 0)
-		logs_finish(l, &j->err);
+		logs_finish(l, j->status);
 	work(l);
 }
 
-static void logs_read_more(struct engine_logs *l)
+/* Without `reads`, the job only holds the new files. */
+static void logs_job_start(struct engine_logs *l, bool reads)
 {
-	uv_loop_t *loop = l->engine->config.loop;
-
 	l->working = true;
-	l->changed = false;
-	l->all_read = false;
+	l->reads = reads;
+	l->holds = l->rotated;
+	l->rotated = false;
+	if (reads)
+		l->changed = l->all_read = false;
 	l->job = (struct job){.run = logs_read_run, .done = read_done};
-	job_start(loop, &l->job);
+	job_start(l->engine->config.loop, &l->job);
 }
 
 /* Notifies a follower the first time that it reaches the end of the log. */
@@ -284,7 +309,11 @@ static void work(struct engine_logs *l)
 		free_when_idle(l);
 		return;
 	}
-	if (l->working || l->deferring || l->paused || l->finished)
+	if (l->working || l->deferring || l->finished)
+		return;
+	if (l->paused && l->rotated)
+		logs_job_start(l, false);
+	if (l->paused)
 		return;
 	if (!logs_deliver(l))
 		return;
@@ -293,11 +322,11 @@ static void work(struct engine_logs *l)
 		return;
 	/* Keep reading, also if the file has changed since the last read began. */
 	if (!l->all_read || l->changed) {
-		logs_read_more(l);
+		logs_job_start(l, true);
 		return;
 	}
-	if (!l->options.follow || l->ended)
-		logs_finish(l, NULL);
+	if (!l->options.follow || l->ended || l->cursor.skipped)
+		logs_finish(l, 0);
 }
 
 static void logs_on_change(uv_fs_event_t *watch, const char *name, int events, int status)
@@ -305,8 +334,8 @@ static void logs_on_change(uv_fs_event_t *watch, const char *name, int events, i
 	struct engine_logs *l = watch->data;
 
 	(void)name;
-	(void)events;
 	(void)status;
+	l->rotated |= (events & UV_RENAME) != 0;
 	l->changed = true;
 	work(l);
 }
@@ -341,7 +370,7 @@ void logs_close_all(struct container_live *c)
 		struct engine_logs *l = c->logs;
 
 		unlink_logs(l);
-		logs_finish(l, NULL);
+		logs_finish(l, -ESHUTDOWN);
 	}
 }
 
@@ -419,9 +448,26 @@ struct engine_logs *engine_logs_archived(struct engine *engine, const struct arc
 	return l;
 }
 
-int engine_logs_skipped(const struct engine_logs *l)
+int64_t engine_logs_position(const struct engine_logs *l)
 {
-	return l->engine->closing || l->working ? -ECANCELED : l->cursor.skipped;
+	return l->end - (int64_t)(l->text.len - l->used);
+}
+
+const char *engine_logs_gap_text(int code)
+{
+	switch (code) {
+	case -ENODATA:
+		return "the log was rotated faster than it was read; read it again, or raise the "
+		       "log option max-size";
+	case -EBADMSG:
+		return "a compressed file is damaged";
+	case -ESHUTDOWN:
+		return "the daemon is shutting down";
+	case -ENOSYS:
+		return "the log driver keeps no lines";
+	default:
+		return strerror(-code);
+	}
 }
 
 void engine_logs_resume(struct engine_logs *l)

@@ -13,6 +13,7 @@
 
 #include "base/limits/engine.h"
 #include "base/mem.h"
+#include "runtime/container/shim/log_file.h"
 #include "runtime/container/shim/log_helper.h"
 
 #define SCAN (64u << 10) /* bytes read at once when counting lines */
@@ -33,7 +34,7 @@ static int part_file_open(const char *base, int number, bool compressed)
 static struct log_part part_open_as(struct log_cursor *c, int number, bool compressed)
 {
 	auto_close int fd = part_file_open(c->path, number, compressed);
-	struct log_part part = {.compressed = compressed};
+	struct log_part part = {.compressed = compressed, .rotated = number > 0};
 	struct log_gzip_header header;
 	struct stat st;
 
@@ -68,14 +69,14 @@ static struct log_part part_open_from(struct log_cursor *c, int *number)
 }
 
 /* An open file's inode number cannot have been reused by a newer file. */
-static bool part_is_ours(const struct log_cursor *c, const struct log_part *other)
+static bool part_is(const struct log_part *ours, const struct log_part *other)
 {
-	return c->part.fd >= 0 && (other->inode == c->part.inode ||
-				   (!c->part.compressed && other->origin == c->part.inode));
+	return ours->fd >= 0 &&
+	       (other->inode == ours->inode || (!ours->compressed && other->origin == ours->inode));
 }
 
-/* Returns the number that the cursor's file has now, or -ENOENT if it has been deleted. */
-static int cursor_number(struct log_cursor *c)
+/* Returns the number that an open file has now, or -ENOENT if it has been deleted. */
+static int part_number(struct log_cursor *c, const struct log_part *ours)
 {
 	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
 		struct log_part part = part_open_from(c, &number);
@@ -83,7 +84,7 @@ static int cursor_number(struct log_cursor *c)
 		if (part.fd < 0)
 			break;
 		close(part.fd);
-		if (part_is_ours(c, &part))
+		if (part_is(ours, &part))
 			return number;
 	}
 	return -ENOENT;
@@ -104,6 +105,46 @@ static struct log_part part_open_oldest(struct log_cursor *c)
 	return oldest;
 }
 
+/*
+ * Returns whether there were files between a deleted one and the oldest. Without generations, as
+ * from the shim of an earlier release, that is likely unless the log has only one file.
+ */
+static bool part_is_after_gap(const struct log_part *deleted, const struct log_part *oldest)
+{
+	uint64_t generation = log_file_generation(oldest->fd);
+
+	return generation ? generation > log_file_generation(deleted->fd) + 1 : oldest->rotated;
+}
+
+/* Fast rotations can make a file seem deleted, and so an older one seem to follow it. */
+static bool part_may_follow(const struct log_part *ours, const struct log_part *next)
+{
+	uint64_t generation = log_file_generation(next->fd);
+
+	return !part_is(ours, next) && (!generation || generation > log_file_generation(ours->fd));
+}
+
+/* Opens the oldest file that is newer than `ours`, if there is one. */
+static struct log_part part_open_next(struct log_cursor *c, const struct log_part *ours)
+{
+	for (int i = 0; i < ROTATED_TRIES; i++) {
+		int number = part_number(c, ours);
+		struct log_part next;
+
+		if (number == 0)
+			break;
+		next = number < 0 ? part_open_oldest(c) : part_open(c, number - 1);
+		if (next.fd >= 0 &&
+		    (number > 0 ? !part_is(ours, &next) : part_may_follow(ours, &next)) &&
+		    part_number(c, ours) == number) {
+			next.after_gap = number < 0 && part_is_after_gap(ours, &next);
+			return next;
+		}
+		fd_close_at(&next.fd); /* rotated again in the meantime */
+	}
+	return NO_PART;
+}
+
 static void cursor_set_part(struct log_cursor *c, struct log_part part)
 {
 	if (c->gzip)
@@ -112,7 +153,6 @@ static void cursor_set_part(struct log_cursor *c, struct log_part part)
 		fd_close_at(&c->part.fd);
 	c->part = part;
 	c->at = 0;
-	c->drained = false;
 }
 
 /* ---- Reading one file ---- */
@@ -211,6 +251,8 @@ void log_cursor_init(struct log_cursor *c, const char *path)
 void log_cursor_done(struct log_cursor *c)
 {
 	cursor_set_part(c, NO_PART);
+	while (c->n_held)
+		fd_close_at(&c->held[--c->n_held].fd);
 	free(TAKE_PTR(c->path));
 	free(TAKE_PTR(c->moved));
 }
@@ -228,7 +270,7 @@ int64_t log_cursor_start(struct log_cursor *c, int64_t tail)
 
 		if (part.fd < 0) /* no more files: begin with the oldest */
 			break;
-		if (part_is_ours(c, &part)) {
+		if (part_is(&c->part, &part)) {
 			close(part.fd); /* rotated in the meantime, and already counted */
 			continue;
 		}
@@ -240,51 +282,73 @@ int64_t log_cursor_start(struct log_cursor *c, int64_t tail)
 	return found;
 }
 
+static bool cursor_may_hold_more(const struct log_cursor *c)
+{
+	int64_t bytes = 0;
+	struct stat st;
+
+	for (size_t i = 0; i < c->n_held; i++)
+		bytes += fstat(c->held[i].fd, &st) == 0 ? st.st_size : 0;
+	return c->n_held < LIMIT_LOG_HELD_FILES && bytes < LIMIT_LOG_HELD_BYTES;
+}
+
+void log_cursor_hold(struct log_cursor *c)
+{
+	for (;;) {
+		struct log_part *last = c->n_held ? &c->held[c->n_held - 1] : &c->part, next;
+		bool has_space = cursor_may_hold_more(c);
+
+		if (last->fd < 0 || (last->followed && !has_space))
+			return;
+		next = part_open_next(c, last);
+		if (next.fd < 0)
+			return;
+		last->followed = !has_space;
+		if (has_space)
+			c->held[c->n_held++] = next;
+		else
+			close(next.fd);
+	}
+}
+
 /* Starts over if the current file is shorter than what was read. Returns whether it is. */
 static bool cursor_rewind_truncated(struct log_cursor *c)
 {
 	struct stat st;
 
-	if (fstat(c->part.fd, &st) < 0 || st.st_size >= c->at)
+	if (c->part.compressed || fstat(c->part.fd, &st) < 0 || st.st_size >= c->at)
 		return false;
 	c->at = 0;
 	return true;
 }
 
-/* Handles the end of a file. Returns whether there is more to read, in it or in the next one. */
-static bool cursor_next_file(struct log_cursor *c)
+/* Handles the end of a file. Returns 1 if there is more to read, 0 if not, or -ENODATA. */
+static int cursor_next_file(struct log_cursor *c)
 {
 	if (c->part.fd < 0) {
 		cursor_set_part(c, part_open_oldest(c));
 		return c->part.fd >= 0;
 	}
-	for (int i = 0; i < ROTATED_TRIES; i++) {
-		int number = cursor_number(c);
-		struct log_part next;
-
-		if (number == 0)
-			return cursor_rewind_truncated(c);
+	if (!c->n_held) {
+		log_cursor_hold(c);
 		/* First read any lines written between our last read and the rotation. */
-		if (!c->drained) {
-			c->drained = true;
-			return true;
-		}
-		next = number < 0 ? part_open_oldest(c) : part_open(c, number - 1);
-		if (next.fd >= 0 && !part_is_ours(c, &next) && cursor_number(c) == number) {
-			cursor_set_part(c, next);
-			return true;
-		}
-		fd_close_at(&next.fd); /* rotated again in the meantime */
+		if (c->n_held)
+			return 1;
+		return c->part.followed ? -ENODATA : cursor_rewind_truncated(c);
 	}
-	return false;
+	cursor_set_part(c, c->held[0]);
+	memmove(c->held, c->held + 1, --c->n_held * sizeof *c->held);
+	log_cursor_hold(c);
+	return c->part.after_gap ? -ENODATA : 1;
 }
 
 ssize_t log_cursor_read(struct log_cursor *c, char *p, size_t n)
 {
-	ssize_t got;
+	for (;;) {
+		ssize_t got = cursor_read_part(c, p, n);
+		int more = got == 0 ? cursor_next_file(c) : 0;
 
-	do
-		got = cursor_read_part(c, p, n);
-	while (got == 0 && cursor_next_file(c));
-	return got;
+		if (more <= 0)
+			return more < 0 ? more : got;
+	}
 }

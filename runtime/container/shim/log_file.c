@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -16,6 +17,20 @@
 #define OPEN_FLAGS (O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW)
 #define NEXT ".next"              /* the replacement of the only file */
 #define UNFINISHED ".compressing" /* the compressor's output */
+#define GENERATION "user.shoal.generation"
+
+uint64_t log_file_generation(int fd)
+{
+	uint64_t n;
+
+	return fgetxattr(fd, GENERATION, &n, sizeof n) == sizeof n ? n : 0;
+}
+
+static void generation_set(int fd, uint64_t n)
+{
+	if (fd >= 0 && n)
+		(void)fsetxattr(fd, GENERATION, &n, sizeof n, 0);
+}
 
 /* The caller frees the result. */
 static char *log_file_name(const struct log_file *f, int number, const char *suffix)
@@ -59,6 +74,7 @@ static void compress_next(struct log_file *f)
 		return;
 	to = log_file_name(f, 0, UNFINISHED);
 	out = open(to, OPEN_FLAGS | O_TRUNC, 0640);
+	generation_set(out, log_file_generation(in));
 	pid = out < 0 ? -1 : log_helper_spawn(f->helper, "compress", in, out);
 	f->compressor = MAX_OF(pid, 0);
 }
@@ -97,6 +113,7 @@ static int log_file_reopen(struct log_file *f)
 	f->fd = open(f->path, OPEN_FLAGS, 0640);
 	if (f->fd < 0)
 		return -errno;
+	generation_set(f->fd, f->generation);
 	f->size = fstat(f->fd, &st) == 0 ? st.st_size : 0;
 	return 0;
 }
@@ -146,6 +163,7 @@ static void log_file_start_over(struct log_file *f)
 	auto_free char *next = log_file_name(f, 0, NEXT);
 	auto_close int fd = open(next, OPEN_FLAGS | O_TRUNC, 0640);
 
+	generation_set(fd, f->generation);
 	if (fd >= 0 && rename(next, f->path) == 0) {
 		fd_close_at(&f->fd);
 		f->fd = TAKE_FD(fd);
@@ -153,6 +171,7 @@ static void log_file_start_over(struct log_file *f)
 		return;
 	}
 	(void)unlink(next);
+	f->generation--;
 	if (ftruncate(f->fd, 0) == 0)
 		f->size = 0;
 }
@@ -167,6 +186,7 @@ static void log_file_shift(const struct log_file *f, int number, const char *suf
 
 void log_file_rotate(struct log_file *f)
 {
+	f->generation = (f->generation ? f->generation : log_file_generation(f->fd)) + 1;
 	if (f->max_file == 1) {
 		log_file_start_over(f);
 		return;

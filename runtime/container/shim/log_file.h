@@ -4,6 +4,9 @@
  * The current file is FILE. Rotated ones are FILE.1, FILE.2 and so on, from new to old, and get the
  * suffix .gz once they are compressed. Compression runs in a helper process (log_helper.h), one
  * file at a time, and never delays writing. Only the shim renames files.
+ *
+ * A file's *generation* is the number of rotations before it, which tells a reader whether it has
+ * missed a file. It is in an extended attribute, which the first file does not need.
  */
 #pragma once
 
@@ -22,8 +25,11 @@ struct log_file {
 	int helper;       /* the binary that compresses, which is not owned; -1: no compression */
 	pid_t compressor; /* 0 if none is running */
 	int compressing;  /* the current number of the file that it reads */
+	uint64_t generation; /* of the current file, once this run has rotated one */
 };
 
+/* Returns an open file's generation, or 0 if it has none or the file system cannot store it. */
+uint64_t log_file_generation(int fd);
 /* Opens or creates the file (0640). `path` may be NULL. */
 int log_file_open(struct log_file *f, const char *path, int64_t max_size, int max_file,
 		  struct err *e);

@@ -46,7 +46,7 @@ static bool on_entry(void *arg, int stream, int64_t time_ns, const char *p, size
 
 static void on_end(void *arg, const struct err *err)
 {
-	assert(!err);
+	assert(!err || err->code == -EBADMSG); /* the compressed file may be damaged */
 	((struct log_result *)arg)->ended = true;
 }
 
