@@ -554,6 +554,7 @@ static void failure_report(void *arg)
 		waits_wake(l, WAIT_NOT_RUNNING);
 	if (!c->task)
 		logs_ended(l);
+	l->attaches.starting = false;
 	attaches_exited(&l->attaches);
 	if (c->host.auto_remove)
 		container_queue_remove(l, true);
@@ -651,6 +652,7 @@ static void start_run(struct op *op)
 	if (s->cause == START_REQUESTED || s->cause == START_RESTART)
 		l->restart_delay_ms = l->c->restart_count = 0;
 	l->c->stopped_by_user = l->c->interrupted = false;
+	l->attaches.starting = l->c->config.stdin_once;
 	container_phase_apply(l->c, PHASE_ON_START);
 	spares_expect(l->engine->containers->spares);
 	start_advance(s, 0, NULL);

@@ -23,6 +23,8 @@ struct engine_attach_ops {
 #define ENGINE_STDIN 1
 #define ENGINE_STDOUT 2
 #define ENGINE_STDERR 4
+/* Reports, as empty output of ENGINE_STDIN, when the process has read the first page of input. */
+#define ENGINE_STDIN_NOTICE 8
 /*
  * Attaches to a container. If it is not running yet, the streams begin when it starts. If it is
  * running, they begin with `connected`, or never with `end`. Returns NULL and sets `err` on
@@ -31,6 +33,14 @@ struct engine_attach_ops {
 struct engine_attach *engine_attach(struct engine *engine, struct container *c, unsigned streams,
 				    const struct engine_attach_ops *ops, void *arg,
 				    struct err *err);
+/*
+ * Attaches the only client of a container that has never been started, and sets the size of its
+ * terminal to `console_size` (model/host/exec.h). Fails with -EBUSY for any other container.
+ */
+struct engine_attach *engine_attach_first(struct engine *engine, struct container *c,
+					  unsigned streams, const char *console_size,
+					  const struct engine_attach_ops *ops, void *arg,
+					  struct err *err);
 /*
  * Writes to stdin. Returns 0, -EPIPE, or 1 if the data was queued but the caller must wait for
  * `drain` before it writes more.

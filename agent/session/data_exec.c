@@ -5,10 +5,13 @@
  * the stream's peer has a manager's certificate. It can reach only task containers, and gets no
  * privileges beyond the service's. As with a local client, the process outlives its caller, unless
  * the request has `hang_up`.
+ *
+ * A request without a command attaches to the task's container, which the worker then starts.
  */
 #include "agent/session/data_exec.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <string.h>
 
 #include "agent/engine/engine_attach.h"
@@ -29,6 +32,7 @@ struct call {
 	struct starting *starting; /* set while the start is in progress */
 	char id[ID_HOST_LEN + 1];  /* exec ID, or "" until it is created */
 	bool tty, input, detach, hang_up;
+	bool own; /* it is attached to the task's own command, and has no exec */
 	bool opened, over;
 	size_t untaken; /* bytes of input that are not acknowledged yet */
 };
@@ -105,18 +109,29 @@ static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 		return true;
 	if (!stream_writable(c->base.stream))
 		return false; /* resumed when the stream drains */
-	send_bytes(c, stream == ENGINE_STDERR ? DATA_STDERR : DATA_STDOUT, p, n);
+	if (stream == ENGINE_STDIN)
+		send_bytes(c, DATA_INPUT_READ, NULL, 0);
+	else
+		send_bytes(c, stream == ENGINE_STDERR ? DATA_STDERR : DATA_STDOUT, p, n);
 	return true;
+}
+
+static struct container *own_container(const struct call *c)
+{
+	return c->own ? engine_container_of_task(c->engine, c->base.request.task) : NULL;
 }
 
 static void exec_on_end(void *arg, bool cut)
 {
 	struct call *c = arg;
 	struct data_exit end = {.exit_code = 255};
+	const struct container *own = own_container(c);
 	struct engine_exec *x;
 
 	engine_attach_close(TAKE_PTR(c->attach));
-	if (!cut && engine_exec_find(c->engine, c->id, &x, NULL) == 0 && x->status == EXEC_ENDED) {
+	if (!cut && own && own->status != CONTAINER_RUNNING) {
+		end.exit_code = own->exit_code;
+	} else if (!cut && !c->own && engine_exec_find(c->engine, c->id, &x, NULL) == 0 && x->status == EXEC_ENDED) {
 		end.exit_code = x->exit_code;
 	} else {
 		end.code = ECONNABORTED;
@@ -165,63 +180,10 @@ static void exec_on_started(void *arg, int status, const struct err *e)
 	}
 }
 
-static int exec_container_of_task(const struct call *c, struct container **ret, struct err *e)
-{
-	*ret = engine_container_of_task(c->engine, c->base.request.task);
-	if (!*ret)
-		return err_set(e, -ENOENT, "task %.64s has no container on this node",
-			       c->base.request.task);
-	if ((*ret)->status != CONTAINER_RUNNING)
-		return err_set(e, -ESRCH, "the container of task %.64s is not running",
-			       c->base.request.task);
-	return 0;
-}
+static const struct engine_attach_ops attach_ops = {
+	.output = exec_on_output, .end = exec_on_end, .drain = exec_on_input_drained};
 
-/* Creates the exec instance. Returns NULL and sets `e` on failure. */
-static struct engine_exec *exec_make(struct call *c, const struct data_exec *message, struct err *e)
-{
-	struct exec_config config = {0};
-	struct engine_exec *x = NULL;
-	struct container *container;
-	int rc = exec_container_of_task(c, &container, e);
-
-	if (rc == 0)
-		rc = json_read(&exec_config_table, (const char *)message->config.p,
-			       message->config.n, &config, e);
-	if (rc == 0 && config.privileged)
-		rc = err_set(e, -EPERM,
-			     "a privileged process can only be executed on the task's own node");
-	if (rc == 0)
-		rc = engine_exec_create(c->engine, container, &config, &x, e);
-	table_done(&exec_config_table, &config);
-	return rc == 0 ? x : NULL;
-}
-
-static int exec_dial(struct call *c, const struct data_exec *message, struct err *e)
-{
-	static const struct engine_attach_ops ops = {
-		.output = exec_on_output, .end = exec_on_end, .drain = exec_on_input_drained};
-	struct engine *engine = c->engine;
-	/* Always attach to the output, in order to see it end. */
-	unsigned streams = ENGINE_STDOUT | ENGINE_STDERR;
-	struct engine_exec *x = exec_make(c, message, e);
-
-	if (!x)
-		return e->code;
-	memcpy(c->id, x->id, sizeof c->id);
-	c->detach = message->detach;
-	c->hang_up = message->hang_up;
-	c->tty = x->config.tty;
-	c->input = x->config.attach_stdin && !c->detach;
-	if (c->input)
-		streams |= ENGINE_STDIN;
-	c->attach = engine_exec_attach(engine, x, streams, &ops, c, e);
-	if (!c->attach)
-		return e->code;
-	return 0;
-}
-
-static void size_done(void *arg, int status, const struct err *e)
+static void result_ignore(void *arg, int status, const struct err *e)
 {
 	(void)arg;
 	(void)status;
@@ -230,37 +192,101 @@ static void size_done(void *arg, int status, const struct err *e)
 
 static void exec_resize(struct call *c, uint32_t rows, uint32_t cols)
 {
+	struct container *own = own_container(c);
 	struct engine_exec *x;
 
-	if (rows && cols && rows <= UINT16_MAX && cols <= UINT16_MAX && *c->id &&
-	    engine_exec_find(c->engine, c->id, &x, NULL) == 0)
-		engine_exec_resize(c->engine, x, (int)rows, (int)cols, size_done, NULL);
+	if (!rows || !cols || rows > UINT16_MAX || cols > UINT16_MAX)
+		return;
+	if (own)
+		engine_container_resize(c->engine, own, (int)rows, (int)cols, result_ignore, NULL);
+	else if (*c->id && engine_exec_find(c->engine, c->id, &x, NULL) == 0)
+		engine_exec_resize(c->engine, x, (int)rows, (int)cols, result_ignore, NULL);
+}
+
+/* Always includes the output, in order to see it end. */
+static unsigned streams_of(const struct call *c)
+{
+	return ENGINE_STDOUT | ENGINE_STDERR | (c->input ? ENGINE_STDIN : 0u);
+}
+
+static int exec_begin(struct call *c, struct container *container, struct exec_config *config,
+		      const struct data_exec *message, struct err *e)
+{
+	struct engine_exec *x;
+
+	if (container->status != CONTAINER_RUNNING)
+		return err_set(e, -ESRCH, "the container of task %.64s is not running",
+			       c->base.request.task);
+	if (config->privileged)
+		return err_set(e, -EPERM,
+			       "a privileged process can only be executed on the task's own node");
+	if (engine_exec_create(c->engine, container, config, &x, e) < 0)
+		return e->code;
+	memcpy(c->id, x->id, sizeof c->id);
+	c->attach = engine_exec_attach(c->engine, x, streams_of(c), &attach_ops, c, e);
+	if (!c->attach)
+		return e->code;
+	exec_resize(c, message->rows, message->cols);
+	c->opened = !c->detach;
+	if (c->opened)
+		send_bytes(c, DATA_OPEN, NULL, 0);
+	c->starting = xcalloc(1, sizeof *c->starting);
+	c->starting->call = c;
+	c->starting->engine = c->engine;
+	engine_exec_start(c->engine, x, exec_on_started, c->starting);
+	return 0;
+}
+
+static int own_begin(struct call *c, struct container *container, const struct exec_config *config,
+		     struct err *e)
+{
+	unsigned streams = streams_of(c) | (c->input && !c->tty ? ENGINE_STDIN_NOTICE : 0u);
+
+	if (c->detach)
+		return err_set(e, -EINVAL, "the task's own command cannot be started with Detach");
+	c->attach = engine_attach_first(c->engine, container, streams, config->console_size,
+					&attach_ops, c, e);
+	if (!c->attach)
+		return e->code;
+	c->own = c->opened = true;
+	send_bytes(c, DATA_OPEN, NULL, 0);
+	return 0;
+}
+
+static int call_begin(struct call *c, const struct data_exec *message, struct err *e)
+{
+	struct container *container = engine_container_of_task(c->engine, c->base.request.task);
+	struct exec_config config = {0};
+	int rc;
+
+	if (!container)
+		return err_set(e, -ENOENT, "task %.64s has no container on this node",
+			       c->base.request.task);
+	rc = json_read(&exec_config_table, (const char *)message->config.p, message->config.n,
+		       &config, e);
+	c->detach = message->detach;
+	c->hang_up = message->hang_up;
+	c->tty = config.tty;
+	c->input = config.attach_stdin && !c->detach;
+	if (rc == 0)
+		rc = config.cmd.n ? exec_begin(c, container, &config, message, e)
+				  : own_begin(c, container, &config, e);
+	table_done(&exec_config_table, &config);
+	return rc;
 }
 
 static void exec_read(struct call *c, const struct frame_view *f)
 {
 	struct data_exec message = {0};
-	struct engine_exec *x;
 	struct err e = ERR_INIT;
 
-	if (*c->id || c->over ||
+	if (*c->id || c->own || c->over ||
 	    tlv_read(&data_exec_table, f->payload, f->len, &message, NULL) < 0) {
 		stream_close(c->base.stream, -EPROTO, "malformed message");
 		return;
 	}
-	if (exec_dial(c, &message, &e) < 0 || engine_exec_find(c->engine, c->id, &x, &e) < 0) {
+	if (call_begin(c, &message, &e) < 0)
 		exec_refuse(c, &e);
-	} else {
-		exec_resize(c, message.rows, message.cols);
-		if (!c->detach) {
-			c->opened = true;
-			send_bytes(c, DATA_OPEN, NULL, 0);
-		}
-		c->starting = xcalloc(1, sizeof *c->starting);
-		c->starting->call = c;
-		c->starting->engine = c->engine;
-		engine_exec_start(c->engine, x, exec_on_started, c->starting);
-	}
 	table_done(&data_exec_table, &message);
 }
 
@@ -311,9 +337,14 @@ static void exec_on_recv(struct stream *s, const struct frame_view *f, void *dat
 
 static void exec_call_stop(struct call *c)
 {
-	if (c->hang_up && c->starting)
+	/* A container's init ignores SIGHUP by default, so it is killed after its grace period. */
+	struct container *own = c->hang_up && c->attach ? own_container(c) : NULL;
+
+	if (own)
+		engine_container_stop(c->engine, own, SIGHUP, ENGINE_GRACE_OWN, result_ignore, NULL);
+	else if (c->hang_up && c->starting)
 		c->starting->hang_up = xstrdup(c->id);
-	else if (c->hang_up)
+	else if (c->hang_up && *c->id)
 		engine_exec_hang_up(c->engine, c->id);
 	c->hang_up = false;
 	if (c->starting)

@@ -9,8 +9,8 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_attach.h"
 #include "agent/engine/engine_backends.h"
-#include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_events.h"
@@ -335,7 +335,6 @@ static void runner_create(struct run_op *op, const char *image_id)
 		op_later(op, rc);
 		return;
 	}
-	task_log_rotation_apply(t, &engine_defaults(r->engine)->log, &spec.host.log);
 	LIST_EACH (a, &t->networks)
 		endpoints[create.n_endpoints++] = (struct engine_endpoint){
 			.network = a->network, .addresses = a->addresses, .aliases = a->aliases};
@@ -601,6 +600,7 @@ static void run_inspect(void *arg, const char *task, struct runner_state *ret)
 	struct container scratch;
 
 	*ret = state_of(r, container_entry_peek(entry, &scratch));
+	ret->attached = entry && entry->c && engine_container_is_attached(entry->c);
 }
 
 static void run_describe(void *arg, const char *task, struct task *t, struct template *tpl)

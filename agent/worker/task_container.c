@@ -9,7 +9,6 @@
 
 #include "agent/engine/engine_connect.h"
 #include "base/limits/template.h"
-#include "base/limits/disk.h"
 #include "base/mem.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/network.h"
@@ -59,6 +58,7 @@ static int task_config_fill(const struct expansion *x, struct container_config *
 	c->healthcheck = table_dup(&healthcheck_table, s->healthcheck);
 	c->tty = s->tty;
 	c->open_stdin = s->open_stdin;
+	c->stdin_once = s->open_stdin && label_is(&s->labels, ATTACHED_LABEL, "true");
 	for (size_t i = 0; rc == 0 && i < s->env.n; i++) {
 		auto_free char *text = NULL;
 
@@ -324,15 +324,6 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 	}
 	str_set(&h->restart.name, "no"); /* the managers restart tasks, not the engine */
 	return mounts_fill(x, h, e) < 0 ? e->code : rights_fill(x, h, e);
-}
-
-void task_log_rotation_apply(const struct task *t, const struct log_config *host,
-			     struct log_config *log)
-{
-	if (!t->rotates_log || str_is_set(host->type) || host->config.n)
-		return;
-	strmap_set(&log->config, "max-size", LIMIT_TASK_LOG_SIZE);
-	strmap_set(&log->config, "max-file", LIMIT_TASK_LOG_FILES);
 }
 
 /* Applies what the quota of the task's stack adds to its template. */

@@ -31,9 +31,6 @@ int task_permit_check(const struct template *tpl, const struct task_permit *perm
  */
 int task_container_make(const struct task *t, const struct template *tpl,
 			const struct task_node *node, struct container_create *ret, struct err *e);
-/* Adds the default rotation to `log` if the task asks for it and `host` has no log settings. */
-void task_log_rotation_apply(const struct task *t, const struct log_config *host,
-			     struct log_config *log);
 /* Returns the values of the task's placeholders on this node. They point into the arguments. */
 struct placeholders task_placeholders(const struct task *t, const struct template *tpl,
 				      const struct task_node *node);

@@ -635,6 +635,8 @@ static void op_start(struct work *work)
 	}
 	if (status_of(work)->state == TASK_READY)
 		work_status(work, TASK_STARTING, "starting", NULL);
+	if (work_lacks_client(work))
+		return;
 	work->op = OP_START;
 	runner_of(work)->ops->start(runner_of(work)->arg, &work->record.task,
 				    &work->record.template, work->worker->vault, work_op_done,

@@ -60,6 +60,7 @@ struct work {
 	bool omitted_unconfirmed;  /* and a manager that may be lagging has omitted it */
 	enum work_restart restart;
 	uint64_t due_ms; /* loop time of the next attempt, or 0 */
+	uint64_t client_ms; /* loop time until which its start waits for a client, or 0 */
 	struct multimap_links links;
 	struct work *prev, *next; /* in the list of unsaved tasks, or NULL */
 	UT_hash_handle hh;
@@ -90,6 +91,11 @@ struct worker {
 	void (*left)(void *arg);
 	void *left_arg;
 };
+
+/* ---- work_client.c ---- */
+
+/* Returns whether the task must not start yet. It has then been scheduled again, or has failed. */
+bool work_lacks_client(struct work *work);
 
 /* ---- worker_store.c ---- */
 

@@ -377,7 +377,7 @@ static void bind_ready(struct api_req *r, struct manager *m)
 		api_control(r, &request, 200, updated_write);
 }
 
-static void service_run_ready(struct api_req *r, struct manager *m)
+static void service_run(struct api_req *r, struct manager *m, bool attached)
 {
 	const char *auth = http_req_header(r->http, "X-Registry-Auth");
 	struct one_off_request run = {0};
@@ -388,6 +388,7 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 
 	if (rc == 0 && r->body->len)
 		rc = api_req_read(r, &one_off_request_table, &run, &r->err);
+	run.attached = attached;
 	if (rc == 0)
 		rc = control_feature_check(manager_store(m), FEATURE_ONE_OFF, ONE_OFF_FEATURE,
 					   &r->err);
@@ -400,6 +401,17 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 	else
 		api_control(r, &request, 201, api_created_write);
 	table_done(&one_off_request_table, &run);
+}
+
+static void service_run_ready(struct api_req *r, struct manager *m)
+{
+	service_run(r, m, false);
+}
+
+/* It has a route of its own, because an older daemon would ignore a member and run the command. */
+static void service_run_attached_ready(struct api_req *r, struct manager *m)
+{
+	service_run(r, m, true);
 }
 
 static void promote_ready(struct api_req *r, struct manager *m)
@@ -573,6 +585,7 @@ static const struct api_route routes[] = {
 	{"POST", "/services/{id}/promote", api_swarm_read, API_BODY_NONE, promote_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
 	{"POST", "/services/{id}/run", api_swarm_read, API_BODY_JSON, service_run_ready},
+	{"POST", "/services/{id}/run/attached", api_swarm_read, API_BODY_JSON, service_run_attached_ready},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},
 };
 

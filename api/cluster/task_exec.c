@@ -5,6 +5,9 @@
  * exec, so that existing clients work. An exec ID that this manager did not issue is passed to the
  * host's engine (api/container/exec.c). The streams use backpressure in both directions and drop
  * nothing. See manager/data/task_exec.h.
+ *
+ * The framed stream of a task's own command has two empty frames: one of stdin when the command has
+ * begun to read, and one of stdout after the complete output. Any other end is an error frame.
  */
 #include <string.h>
 
@@ -30,6 +33,7 @@ struct exec_client {
 	struct task_exec *x; /* NULL once it has ended or the client has detached */
 	struct http_hijack *h;
 	bool raw;        /* the output is not framed */
+	bool marked;     /* it gets the empty frames */
 	bool detachable; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
 	struct websocket *ws;  /* NULL unless the client uses WebSocket */
@@ -117,12 +121,24 @@ static bool exec_on_output(void *arg, int stream, const void *p, size_t n)
 	return true;
 }
 
+static void exec_on_input_read(void *arg)
+{
+	static const uint8_t empty_stdin[FRAME_HEAD];
+	struct exec_client *j = arg;
+
+	if (j->marked && j->h && buf_add(&j->out, empty_stdin, sizeof empty_stdin) == 0)
+		(void)exec_out_flush(j);
+}
+
 static void exec_on_end(void *arg)
 {
 	struct exec_client *j = arg;
 	const struct task_exec *x = TAKE_PTR(j->x);
 
-	if (x->error) {
+	if (j->marked) {
+		containers_frame_add(&j->out, false, x->error ? FRAME_ERROR : ENGINE_STDOUT,
+				     str_or_empty(x->error), strlen(str_or_empty(x->error)));
+	} else if (x->error) {
 		auto_free char *text = xasprintf("%s\n", x->error);
 
 		exec_out_add(j, 2, text, strlen(text));
@@ -252,7 +268,8 @@ static void exec_on_opened(void *arg, int status, const struct err *e)
 					  .eof = j->ws ? hijack_lost : hijack_eof,
 					  .drain = hijack_drain,
 					  .lost = hijack_lost,
-					  .data = j};
+					  .data = j,
+					  .keeps_input = !j->ws};
 
 	*state = NULL;
 	if (status < 0) {
@@ -271,6 +288,7 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 {
 	static const struct task_exec_ops ops = {.opened = exec_on_opened,
 						 .output = exec_on_output,
+						 .input_read = exec_on_input_read,
 						 .drain = exec_on_input_drained,
 						 .end = exec_on_end};
 	struct exec_client *j = xcalloc(1, sizeof *j), **state;
@@ -280,7 +298,7 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 		j->ws = xcalloc(1, sizeof *j->ws);
 	/* Users close a tab without ending its shell, and nothing can attach to that again. */
 	if (x->state == TASK_EXEC_CREATED)
-		x->hang_up = j->ws && x->config.tty;
+		x->hang_up = (j->ws || !x->config.cmd.n) && x->config.tty;
 	if ((j->ws && websocket_accept(r->http, &j->out, &r->err) < 0) ||
 	    task_exec_start(x, false, args->rows, args->cols, &ops, j, &r->err) < 0) {
 		exec_client_free(j);
@@ -292,7 +310,8 @@ static void exec_attach(struct api_req *r, struct task_exec *x, const struct exe
 	j->r = r;
 	j->x = x;
 	j->raw = x->config.tty && args->tty;
-	j->detachable = x->config.tty && !j->ws;
+	j->marked = !x->config.cmd.n && !j->raw && !j->ws;
+	j->detachable = x->config.tty && x->config.cmd.n && !j->ws;
 	/* validated at creation */
 	(void)detach_keys_read(x->config.detach_keys, &j->keys, &r->err);
 	state = xcalloc(1, sizeof *state);
@@ -319,7 +338,7 @@ static bool exec_is_callers(const struct api_req *r, struct manager *m, const st
 		return false;
 	t = store_task(manager_store(m), x->task);
 	return !t || (access_sees(r->token, manager_store(m), &t->o) &&
-		      access_exec_check(r->token, manager_store(m), t, NULL) == 0);
+		      task_exec_access_check(manager_store(m), r->token, t, &x->config, NULL) == 0);
 }
 
 /*

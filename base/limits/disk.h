@@ -6,5 +6,3 @@
 #define LIMIT_DISK_FAILED_PULLS 64 /* images for which a node remembers that they did not fit */
 #define LIMIT_DISK_RETRY_MS 600000 /* longest pause before such an image is pulled again */
 #define LIMIT_DISK_ORIGINALS 40    /* image IDs in one request; they fit LIMIT_SHARE_REPORT */
-#define LIMIT_TASK_LOG_SIZE "10m"  /* max-size of a task's log, if nothing configures that log */
-#define LIMIT_TASK_LOG_FILES "5"   /* and its max-file */

@@ -4,11 +4,13 @@
 #include "cli/container/attached.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/limits/daemon.h"
@@ -17,6 +19,7 @@
 #include "cli/container/signals.h"
 
 #define CHUNK 16384
+#define INTERRUPT_POLL_MS 500 /* for a signal that arrives just before poll() */
 
 static int attached_hijack(struct attached *a, const char *path, const struct buf *body,
 			   int *ret_fd, struct buf *early, struct err *e)
@@ -50,7 +53,7 @@ static int attached_prepare(struct attached *a, struct err *e)
 	a->early = BUF_INIT(LIMIT_HTTP_ANSWER);
 	a->answer = BUF_INIT(LIMIT_HTTP_ANSWER);
 	a->input_left = BUF_INIT(CHUNK);
-	a->demux = (struct demux){.out = a->c->out, .err = a->c->err, .raw = a->tty};
+	a->demux = (struct demux){.out = a->c->out, .err = a->c->err, .raw = a->tty && !a->interrupt};
 	return keys_parse(a->detach, &a->keys, e);
 }
 
@@ -119,7 +122,8 @@ static int output_take(struct attached *a, struct err *e)
 		return demux_take(&a->demux, bytes, (size_t)n, e);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return 0;
-	if (http_client_is_truncated(a->c->http, a->fd))
+	if (a->interrupt ? !a->demux.has_empty_frame
+			 : a->demux.head_len || http_client_is_truncated(a->c->http, a->fd))
 		return err_set(e, -ECONNRESET,
 			       "lost the connection to the daemon; the output may be incomplete, "
 			       "and the process may still be running");
@@ -188,23 +192,71 @@ static void input_flush(struct attached *a)
 		input_end(a);
 }
 
-static bool input_take(struct attached *a)
+/* Like read() of stdin, but leaves the bytes there. Fails with ENOTSOCK for a device. */
+static ssize_t input_peek(char *p, size_t n)
+{
+	struct stat st;
+	int copy[2];
+	ssize_t got;
+
+	if (fstat(STDIN_FILENO, &st) < 0)
+		return -1;
+	if (S_ISREG(st.st_mode))
+		return pread(STDIN_FILENO, p, n, lseek(STDIN_FILENO, 0, SEEK_CUR));
+	if (!S_ISFIFO(st.st_mode))
+		return recv(STDIN_FILENO, p, n, MSG_PEEK);
+	if (pipe2(copy, O_CLOEXEC) < 0)
+		return -1;
+	got = tee(STDIN_FILENO, copy[1], n, SPLICE_F_NONBLOCK);
+	if (got > 0)
+		got = read(copy[0], p, (size_t)got);
+	fd_close_at(&copy[0]);
+	fd_close_at(&copy[1]);
+	return got;
+}
+
+/* Consumes the bytes that were peeked at, once the command has read them. */
+static int input_commit(struct attached *a, struct err *e)
+{
+	char bytes[PIPE_BUF];
+
+	if (!a->peeked || !a->demux.input_read)
+		return 0;
+	a->on_demand = false;
+	a->input_partial = true;
+	if (read(STDIN_FILENO, bytes, a->peeked) != (ssize_t)a->peeked)
+		return err_set(e, -EIO, "cannot read the standard input: another program reads it too");
+	a->peeked = 0;
+	return 0;
+}
+
+static int input_take(struct attached *a, bool *ret_detached, struct err *e)
 {
 	char bytes[CHUNK / 2];
-	ssize_t n = read(STDIN_FILENO, bytes, sizeof bytes);
+	ssize_t n = a->on_demand ? input_peek(bytes, PIPE_BUF)
+				 : read(STDIN_FILENO, bytes, sizeof bytes);
 
-	if (n < 0 && errno == EINTR)
-		return false;
+	if (n < 0 && errno == ENOTSOCK)
+		a->on_demand = false;
+	if (n < 0 && (errno == EINTR || errno == EAGAIN || errno == ENOTSOCK))
+		return 0;
+	/* nohup makes stdin unreadable, and so does a terminal that has hung up. */
+	a->input_partial = n < 0 && errno != EBADF && !a->tty;
+	if (a->input_partial)
+		return err_sys(e, "cannot read the standard input");
 	if (n <= 0) {
 		input_end(a);
-		return false;
+		return 0;
 	}
-	if (a->tty && keys_take(&a->keys, bytes, (size_t)n, &a->input_left))
-		return true;
-	if (!a->tty)
+	a->peeked = a->on_demand ? (size_t)n : 0;
+	a->input_partial = !a->on_demand;
+	if (a->tty && !a->interrupt)
+		*ret_detached = keys_take(&a->keys, bytes, (size_t)n, &a->input_left);
+	else
 		buf_add(&a->input_left, bytes, (size_t)n);
-	input_flush(a);
-	return false;
+	if (!*ret_detached)
+		input_flush(a);
+	return 0;
 }
 
 /* Signals and the terminal */
@@ -248,14 +300,18 @@ static void signal_take(struct attached *a)
 static int attached_turn(struct attached *a, int signals, bool *detached, struct err *e)
 {
 	bool full = a->input_left.len > 0;
+	bool reads = a->input && !full && !a->peeked && a->fd >= 0;
 	struct pollfd fds[] = {
 		{.fd = a->fd, .events = (short)(POLLIN | (full ? POLLOUT : 0))},
 		{.fd = a->wait_fd, .events = POLLIN},
 		{.fd = signals, .events = POLLIN},
-		{.fd = a->input && !full && a->fd >= 0 ? STDIN_FILENO : -1, .events = POLLIN},
+		{.fd = reads ? STDIN_FILENO : -1, .events = POLLIN},
 	};
 
-	if (poll(fds, ARRAY_LEN(fds), -1) < 0)
+	*detached = a->interrupt && *a->interrupt;
+	if (*detached)
+		return 0;
+	if (poll(fds, ARRAY_LEN(fds), a->interrupt ? INTERRUPT_POLL_MS : -1) < 0)
 		return errno == EINTR ? 0 : err_sys(e, "cannot wait for the container's streams");
 	if (fds[2].revents)
 		signal_take(a);
@@ -265,13 +321,12 @@ static int attached_turn(struct attached *a, int signals, bool *detached, struct
 		return e->code;
 	if (fds[1].revents && wait_take(a, e) < 0)
 		return e->code;
-	*detached = fds[3].revents && input_take(a);
-	return 0;
+	return fds[3].revents ? input_take(a, detached, e) : input_commit(a, e);
 }
 
 int attached_run(struct attached *a, enum attached_end *ret, struct err *e)
 {
-	struct signals_request request = {.pass = a->proxy, .terminal = a->tty && a->input};
+	struct signals_request request = {.pass = a->proxy, .handled = a->interrupt != NULL, .terminal = a->tty && a->input};
 	bool detached = false;
 	int signals = -1;
 	int rc = signals_open(&request, &signals, e);

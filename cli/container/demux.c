@@ -39,13 +39,9 @@ static int system_take(struct demux *d, const uint8_t *p, size_t n, struct err *
 
 static int body_take(struct demux *d, const uint8_t *p, size_t n, struct err *e)
 {
-	size_t skipped = d->skip > d->seen ? (size_t)MIN_OF(d->skip - d->seen, (uint64_t)n) : 0;
-
 	if (d->head[0] == STREAM_SYSTEM)
 		return system_take(d, p, n, e);
-	d->seen += n;
-	return demux_put(d->head[0] == STREAM_STDOUT ? d->out : d->err, p + skipped, n - skipped,
-			 e);
+	return demux_put(d->head[0] == STREAM_STDOUT ? d->out : d->err, p, n, e);
 }
 
 static size_t demux_head_take(struct demux *d, const uint8_t *p, size_t n)
@@ -73,7 +69,8 @@ int demux_take(struct demux *d, const void *bytes, size_t n, struct err *e)
 			len = demux_head_take(d, p, n);
 			if (d->head_len == sizeof d->head && demux_head_check(d, e) < 0)
 				return e->code;
-			d->has_empty_frame |= d->head_len == sizeof d->head && !d->left;
+			if (d->head_len == sizeof d->head && !d->left)
+				*(d->head[0] == STREAM_STDIN ? &d->input_read : &d->has_empty_frame) = true;
 		} else {
 			len = MIN_OF(n, d->left);
 			if (body_take(d, p, len, e) < 0)

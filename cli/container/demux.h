@@ -24,9 +24,8 @@ struct demux {
 	uint32_t left;            /* bytes remaining in the current frame */
 	char system[ERR_MSG_MAX]; /* error message from the daemon itself */
 	size_t system_len;
-	uint64_t seen;        /* bytes of output in the frames so far */
-	uint64_t skip;        /* how many of the first are not written */
-	bool has_empty_frame; /* which ends the output of a forwarded connection */
+	bool has_empty_frame; /* which ends the output of a forwarded connection or `service run` */
+	bool input_read;      /* there was an empty frame of stdin */
 };
 
 /*

@@ -11,7 +11,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/container/attached.h"
+#include "cli/container/exec.h"
 #include "cli/refusal.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
@@ -186,6 +186,22 @@ static int exec_run(struct cli *c, const struct flags *f, enum place place)
 	table_done(&id_view_table, &made);
 	table_done(&exec_config_table, &config);
 	return rc < 0 ? exec_fail(c, f, &e) : status;
+}
+
+int exec_attach_task(struct attached *a, const char *task, char **ret_id, struct err *e)
+{
+	struct exec_config config = {.console_size = a->tty ? console_size() : NULL};
+	auto_buf body = BUF_INIT(LIMIT_JSON_BODY);
+	struct id_view made = {0};
+	int rc = exec_create_in(a->c, IN_TASK, task, &config, &made, e);
+
+	a->fd = a->wait_fd = -1;
+	a->exec = true;
+	a->id = *ret_id = TAKE_PTR(made.id);
+	(void)start_body(&config, false, &body);
+	table_done(&id_view_table, &made);
+	table_done(&exec_config_table, &config);
+	return rc == 0 ? attached_open_exec(a, &body, e) : rc;
 }
 
 int cli_exec(struct cli *c, const struct flags *f)

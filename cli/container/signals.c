@@ -94,7 +94,7 @@ int signals_open(const struct signals_request *w, int *ret_fd, struct err *e)
 	sigemptyset(&now.taken);
 	if (w->terminal)
 		terminal_raw();
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n && !w->handled; i++)
 		signals_take(wanted[i]);
 	signals_take(SIGWINCH);
 	*ret_fd = now.pipe[0];

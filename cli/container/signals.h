@@ -11,6 +11,7 @@
 
 struct signals_request {
 	bool pass;     /* report all forwardable signals, not only SIGWINCH */
+	bool handled;  /* the caller has handlers of its own, so take only SIGWINCH */
 	bool terminal; /* put the terminal on stdin into raw mode */
 };
 

@@ -1,17 +1,21 @@
 /*
- * `service run`: starts a one-off job, streams its output and returns its exit status.
+ * `service run`: starts a one-off job, forwards its streams and returns its exit status.
  *
- * The output is the task's log, which is never rotated. After a broken connection it is therefore
- * read again from the start, and the part that was already printed is skipped.
+ * The streams are those of an exec, and cannot be resumed. The exit status comes from the task, so
+ * it is known even if they break.
+ *
+ * A script's stdin is often the script itself, or the list that a loop reads. Without -i, stdin is
+ * therefore consumed only if the command reads it, as it would be by a local process.
  */
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/limits/progress.h"
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/container/demux.h"
+#include "cli/container/exec.h"
 #include "cli/image/credentials.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
@@ -23,12 +27,10 @@
 #define RUN_POLL_MS 100
 
 static volatile sig_atomic_t run_signal;
-static bool run_cancelled;
 
 static void run_on_signal(int number)
 {
 	run_signal = number;
-	run_cancelled = true;
 }
 
 struct service_run {
@@ -36,9 +38,10 @@ struct service_run {
 	const char *id;
 	struct service_view job; /* as last read, like `task` */
 	struct task_view task;
-	struct demux demux;
-	bool replaced;     /* the output has U+FFFD, which the log stores for invalid UTF-8 */
-	struct err output; /* why the output is incomplete */
+	struct attached streams;
+	char *exec;        /* the ID of their exec */
+	struct err output; /* why they have failed */
+	bool abandoned;    /* the command cannot continue without them */
 	int64_t outage;    /* for progress_outage_wait() */
 };
 
@@ -73,10 +76,26 @@ static int run_request_fill(struct cli *c, const struct flags *f, struct one_off
 	return spec_env(&r->env, f, e);
 }
 
-/* The request is never repeated, because it may have taken effect even if it fails. */
-static int run_create(struct cli *c, const struct flags *f, struct id_view *ret, struct err *e)
+static int run_streams_choose(const struct flags *f, struct attached *a, struct err *e)
 {
-	struct one_off_request r = {0};
+	a->tty = flag_true(f, "tty");
+	a->on_demand = !flag_is_set(f, "interactive") && !a->tty && !flag_true(f, "detach") &&
+		       !isatty(STDIN_FILENO);
+	a->input = a->on_demand || flag_true(f, "interactive");
+	if (flag_true(f, "detach") && (a->input || a->tty))
+		return err_set(e, -EINVAL, "--detach cannot be combined with --interactive or --tty");
+	if (a->tty && !isatty(STDIN_FILENO) && a->input)
+		return err_set(e, -ENOTTY, "the input device is not a TTY: omit --tty");
+	return 0;
+}
+
+/* The request is never repeated, because it may have taken effect even if it fails. */
+static int run_create(const struct attached *a, const struct flags *f, struct id_view *ret,
+		      struct err *e)
+{
+	struct one_off_request r = {.tty = a->tty, .open_stdin = a->input};
+	bool detach = flag_true(f, "detach");
+	struct cli *c = a->c;
 	struct service_view origin = {0};
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
@@ -89,15 +108,16 @@ static int run_create(struct cli *c, const struct flags *f, struct id_view *ret,
 		rc = call_body(&one_off_request_table, &r, &body, e);
 	if (rc == 0 && flag_true(f, "with-registry-auth") && origin.s.spec.task.container)
 		credentials_attach(c, r.image ? r.image : origin.s.spec.task.container->image);
-	(void)buf_adds(&path, "/run");
+	(void)buf_adds(&path, detach ? "/run" : "/run/attached");
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
 	if (rc == 0)
 		call_warnings_print(c, &ret->warnings);
 	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 		rc = err_set(e, -ENOSYS,
-			     ONE_OFF_FEATURE " requires Shoal 0.3.0 or later, which this daemon "
-					     "does not run: upgrade all managers first");
+			     "%s requires a newer version of Shoal than this daemon runs: upgrade "
+			     "all managers first",
+			     detach ? ONE_OFF_FEATURE : ATTACHED_RUN_FEATURE);
 	table_done(&one_off_request_table, &r);
 	table_done(&service_view_table, &origin);
 	return rc;
@@ -151,39 +171,24 @@ static int run_wait(struct service_run *r, enum task_state state, struct err *e)
 	return 0;
 }
 
-static int run_output_take(const void *p, size_t n, void *data)
+/* Forwards the task's streams until its output ends. A failure is left in `r->output`. */
+static void run_streams_forward(struct service_run *r)
 {
-	struct service_run *r = data;
-	int rc = demux_take(&r->demux, p, n, &r->output);
+	struct attached *a = &r->streams;
+	enum attached_end end;
+	int rc = exec_attach_task(a, r->task.id, &r->exec, &r->output);
+	bool opened = rc == 0;
 
-	r->replaced |= memmem(p, n, "\357\277\275", 3) != NULL;
-	if (r->demux.seen > r->demux.skip)
-		r->outage = 0;
-	return rc;
-}
-
-/* Prints the task's output until it ends. A failure is left in `r->output`. */
-static void run_output_print(struct service_run *r)
-{
-	auto_buf path = CALL_PATH;
-	struct http_call call = {
-		.method = "GET", .sink = run_output_take, .data = r, .cancel = &run_cancelled};
-
-	path_add(&path, "/tasks/%/logs?stdout=1&stderr=1&follow=1", r->task.id);
-	call.path = buf_text(&path);
-	do {
-		int64_t began = clock_mono_ns();
-		struct err e = ERR_INIT;
-
-		r->output = e;
-		r->demux = (struct demux){.out = r->c->out,
-					  .err = r->c->err,
-					  .skip = MAX_OF(r->demux.skip, r->demux.seen)};
-		if (call_perform(r->c, &call, NULL, &e) < 0 && !r->output.code)
-			r->output = e;
-		if (clock_mono_ns() - began > LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC)
-			r->outage = 0; /* the previous outage had ended */
-	} while (!run_signal && progress_outage_wait(r->c, &r->outage, r->output.code, &r->output));
+	if (opened)
+		rc = attached_run(a, &end, &r->output);
+	/* After a signal the connection stays open, or the command would see an end of its input. */
+	if (rc == 0 || run_signal)
+		return;
+	r->abandoned = !opened || a->tty || a->input_partial;
+	if (r->abandoned)
+		return;
+	attached_close(a);
+	(void)fprintf(r->c->err, "The output ends here; waiting for the command's result.\n");
 }
 
 /* Returns the command's exit status, and sets `e` if there is more to report. */
@@ -209,7 +214,7 @@ static int run_result(const struct service_run *r, struct err *e)
 	return exited && (code || !r->output.code) ? code : CLI_DAEMON_FAILED;
 }
 
-/* Removes the job. After a signal it waits for the task's exit, so that a retry cannot overlap. */
+/* Removes the job. It waits for the task's exit, so that a retry cannot overlap. */
 static void run_remove(struct service_run *r)
 {
 	auto_buf path = CALL_PATH;
@@ -229,7 +234,7 @@ static void run_remove(struct service_run *r)
 			r->id);
 		(void)cli_fail(r->c, &e);
 	}
-	while (rc == 0 && run_signal && r->task.id && !task_state_final(r->task.status.state) &&
+	while (rc == 0 && (run_signal || r->abandoned) && r->task.id && !task_state_final(r->task.status.state) &&
 	       clock_mono_ns() < until) {
 		(void)poll(NULL, 0, RUN_POLL_MS);
 		rc = run_read(r, "/tasks/%", r->task.id, &task_view_table, &r->task, &e);
@@ -240,15 +245,20 @@ static int run_follow(struct service_run *r)
 {
 	struct err e = ERR_INIT, result = ERR_INIT;
 	int status = CLI_DAEMON_FAILED;
-	int rc = run_wait(r, TASK_RUNNING, &e);
+	int rc = run_wait(r, TASK_STARTING, &e);
 
-	if (rc == 0 && !run_signal && r->task.status.container)
-		run_output_print(r);
-	if (rc == 0)
-		rc = run_wait(r, TASK_COMPLETE, &e);
+	if (rc == 0 && !run_signal && !run_stopped(r) && r->task.status.state == TASK_STARTING)
+		run_streams_forward(r);
+	else if (rc == 0) /* for example, `docker attach` on its node has started it */
+		(void)err_set(&r->output, -EBUSY, "another client has attached to the task");
+	if (rc == 0) /* the reason for a stop explains more than the streams' failure */
+		rc = run_wait(r, r->abandoned ? TASK_STARTING : TASK_COMPLETE, &e);
 	if (run_signal) {
 		(void)fprintf(r->c->err, "Stopping the task.\n");
 		status = 128 + run_signal;
+	} else if (rc == 0 && !run_stopped(r) && !task_state_final(r->task.status.state)) {
+		(void)err_set(&result, -EIO, "stopping the task, because its streams have failed: %s",
+			      err_text(&r->output));
 	} else if (rc < 0 && refusal_is_not_found(r->c, &e)) {
 		(void)err_set(&result, rc, "the task's result is unknown: job %s was removed",
 			      r->id);
@@ -260,10 +270,6 @@ static int run_follow(struct service_run *r)
 	} else {
 		status = run_result(r, &result);
 	}
-	if (r->replaced)
-		(void)fprintf(r->c->err,
-			      "warning: bytes that are not UTF-8 were replaced in the output: for "
-			      "binary data, use base64 or `shoal task exec`\n");
 	if (result.code)
 		(void)cli_fail(r->c, &result);
 	if (rc == 0 || run_signal)
@@ -275,12 +281,14 @@ int cli_service_run(struct cli *c, const struct flags *f)
 {
 	/* A second signal terminates the process. */
 	struct sigaction stop = {.sa_handler = run_on_signal, .sa_flags = (int)SA_RESETHAND};
-	struct service_run r = {.c = c};
+	struct service_run r = {
+		.c = c, .streams = {.c = c, .interrupt = &run_signal, .fd = -1, .wait_fd = -1}};
 	struct id_view created = {0};
 	struct err e = ERR_INIT;
 	int status = 0;
 
-	if (run_create(c, f, &created, &e) < 0) {
+	if (run_streams_choose(f, &r.streams, &e) < 0 ||
+	    run_create(&r.streams, f, &created, &e) < 0) {
 		(void)cli_fail(c, &e);
 		return CLI_DAEMON_FAILED;
 	}
@@ -296,6 +304,8 @@ int cli_service_run(struct cli *c, const struct flags *f)
 		(void)signal(SIGPIPE, SIG_IGN);
 		status = run_follow(&r);
 	}
+	attached_close(&r.streams);
+	free(r.exec);
 	table_done(&service_view_table, &r.job);
 	table_done(&task_view_table, &r.task);
 	table_done(&id_view_table, &created);

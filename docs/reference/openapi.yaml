@@ -754,6 +754,41 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/run/attached:
+    post:
+      operationId: ServiceRunAttached
+      summary: Run one task with a service's settings and a client's streams
+      description: |
+        Works like `POST /services/{id}/run`, but the task has no log, and waits for up to a minute in the state
+        `starting`. Attach to it then with `POST /tasks/{id}/exec` and an empty `Cmd`, which needs the same token but no
+        grant. The stream of `POST /exec/{id}/start` has an empty frame of type 0 once the command has read its first
+        input, up to 4,096 bytes. **The output is complete only if an empty frame of type 1 ends it.**
+      parameters:
+        - $ref: "#/components/parameters/Service"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The members of `POST /services/{id}/run`, and these.
+              additionalProperties: true
+              properties:
+                Tty: {type: boolean, description: The command gets a terminal and is stopped if its client disconnects.}
+                OpenStdin: {type: boolean, description: The command gets the client's input.}
+      responses:
+        "201":
+          description: The job was created.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/promote:
     post:
       operationId: ServicePromote

@@ -70,16 +70,23 @@ static void run_affinity_copy(struct strmap *to, const struct service_spec *orig
 	affinity_done(&a);
 }
 
-/* The options override the node's defaults, which may rotate the log. */
-static struct driver *run_log_driver(void)
+/* The output goes either to the client or to the log, whose options override the node's. */
+static void run_streams_set(struct task_spec *t, const struct one_off_request *r)
 {
 	struct driver *d = xcalloc(1, sizeof *d);
 
-	d->name = xstrdup(LOG_DRIVER_DEFAULT);
+	table_free(&driver_table, t->log_driver);
+	t->log_driver = d;
+	t->container->tty = r->tty;
+	t->container->open_stdin = r->open_stdin;
+	d->name = xstrdup(r->attached ? "none" : LOG_DRIVER_DEFAULT);
+	if (r->attached) {
+		strmap_set(&t->container->labels, ATTACHED_LABEL, "true");
+		return;
+	}
 	strmap_set(&d->options, "max-size", "-1");
 	strmap_set(&d->options, "max-file", "1");
 	strmap_set(&d->options, "compress", "false");
-	return d;
 }
 
 /* Mounts the service's unnamed volumes that hold data, under the names that its slots give them. */
@@ -125,15 +132,12 @@ static void run_spec_derive(struct service *job, const struct service *svc)
 	free(TAKE_PTR(t->container->hostname));
 	LIST_EACH (a, &t->networks)
 		strs_done(&a->aliases);
-	t->container->tty = t->container->open_stdin = false;
 	table_free(&healthcheck_table, t->container->healthcheck);
 	t->container->healthcheck = xcalloc(1, sizeof *t->container->healthcheck);
 	strs_add(&t->container->healthcheck->test, "NONE");
 	table_free(&restart_policy_table, t->restart);
 	t->restart = table_dup(&restart_policy_table,
 			       &(struct restart_policy){.condition = RESTART_NONE});
-	table_free(&driver_table, t->log_driver);
-	t->log_driver = run_log_driver();
 }
 
 static void run_strs_replace(struct strs *to, const struct strs *from)
@@ -226,6 +230,18 @@ static bool run_placeholders_fix(char **text, const struct placeholders *p)
 	return true;
 }
 
+/* Refuses the only node that can run the task, if that would wait for an upgrade. */
+static int run_node_check(const struct node *n, const struct task_spec *t, struct err *e)
+{
+	if (!n || n->description.feature_level >= FEATURE_ATTACHED_RUN ||
+	    !label_is(&t->container->labels, ATTACHED_LABEL, "true"))
+		return 0;
+	return err_set(e, -EINVAL,
+		       ATTACHED_RUN_FEATURE " requires a newer version of Shoal on node %s, which "
+					    "has the service's data: upgrade that node",
+		       str_is_set(n->description.hostname) ? n->description.hostname : n->o.id);
+}
+
 /* Gives the job the volumes and variables of one of the origin's slots. */
 static int run_slot_follow(struct control *c, const struct service *origin, struct task_spec *t,
 			   struct err *e)
@@ -250,6 +266,8 @@ static int run_slot_follow(struct control *c, const struct service *origin, stru
 			       "cannot run a task of service %s: a %s of its volumes is in "
 			       "progress; wait for it",
 			       origin->spec.name, operation_kind_names[op->kind]);
+	if (node && run_node_check(store_node(c->view, node), t, e) < 0)
+		return -EINVAL;
 	if (node) {
 		if (!t->placement)
 			t->placement = xcalloc(1, sizeof *t->placement);
@@ -364,12 +382,18 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	if (run->timeout < 0 || run->timeout > NS_SPAN_MAX)
 		return err_set(e, -EINVAL,
 			       "the timeout is out of range: use a positive duration, such as 2h");
+	if (!run->attached && (run->tty || run->open_stdin))
+		return err_set(e, -EINVAL,
+			       "Tty and OpenStdin need a client: use POST "
+			       "/services/{id}/run/attached");
 	c->new_id(c->new_id_arg, id);
 	job = object_new(KIND_SERVICE, id, c->now_ns);
 	job->one_off = xcalloc(1, sizeof *job->one_off);
 	job->one_off->origin = xstrdup(origin->spec.name);
 	job->one_off->timeout = run->timeout ? run->timeout : LIMIT_ONE_OFF_RUN_S * NS_PER_SEC;
+	job->one_off->token = run->attached && c->token ? xstrdup(c->token->o.id) : NULL;
 	run_spec_derive(job, origin);
+	run_streams_set(&job->spec.task, run);
 	run_overrides_apply(c, run, origin->spec.task.container, job->spec.task.container);
 	rc = run_slot_follow(c, origin, &job->spec.task, e);
 	if (rc == 0)
@@ -383,6 +407,8 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	run_link_local_copy(job, origin);
 	if (rc == 0)
 		rc = control_feature_need(c, FEATURE_ONE_OFF, ONE_OFF_FEATURE, e);
+	if (rc == 0 && run->attached)
+		rc = control_feature_need(c, FEATURE_ATTACHED_RUN, ATTACHED_RUN_FEATURE, e);
 	if (rc < 0) {
 		object_free(&job->o);
 		return rc;

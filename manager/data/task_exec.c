@@ -13,7 +13,11 @@
 #include "base/limits/engine.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/access.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+#include "model/value/one_off.h"
 
 /* Lifecycle */
 
@@ -57,11 +61,42 @@ static void exec_forget_old(struct task_execs *all)
 	}
 }
 
-static int exec_target_check(const struct store *store, const struct task *t, struct err *e)
+/* Returns the task's job if the exec attaches to the task's own command, or else NULL. */
+static const struct service *attached_job(const struct store *store, const struct task *t,
+					  const struct exec_config *config)
+{
+	const struct service *job = config->cmd.n ? NULL : store_service(store, t->service);
+
+	return job && job->one_off &&
+			       label_is(&job->spec.task.container->labels, ATTACHED_LABEL, "true")
+		       ? job
+		       : NULL;
+}
+
+/* A job's creator needs no grant to attach, because it has chosen the command in any case. */
+int task_exec_access_check(const struct store *store, const struct access_token *token,
+			   const struct task *t, const struct exec_config *config, struct err *e)
+{
+	const struct service *job = attached_job(store, t, config);
+
+	if (!job)
+		return access_exec_check(token, store, t, e);
+	if (!access_is_scoped(token) || str_same(job->one_off->token, token->o.id))
+		return 0;
+	return err_set(e, -EACCES, "cannot attach to task %s: another client has created its job",
+		       t->o.id);
+}
+
+static int exec_target_check(const struct store *store, const struct task *t,
+			     const struct exec_config *config, struct err *e)
 {
 	const struct node *n = t->node ? store_node(store, t->node) : NULL;
+	bool attaches = attached_job(store, t, config);
 
-	if (t->status.state != TASK_RUNNING)
+	if (attaches && t->status.state != TASK_STARTING)
+		return err_set(e, -ESRCH, "task %s is not waiting for a client: it is %s", t->o.id,
+			       task_state_name(t->status.state));
+	if (!attaches && t->status.state != TASK_RUNNING)
 		return err_set(e, -ESRCH, "task %s is not running: it is %s%s%s", t->o.id,
 			       task_state_name(t->status.state),
 			       str_is_set(t->status.err) ? ", " : "", str_or_empty(t->status.err));
@@ -73,12 +108,18 @@ static int exec_target_check(const struct store *store, const struct task *t, st
 	return 0;
 }
 
-static int exec_config_check(const struct exec_config *config, struct buf *ret_json, struct err *e)
+/* `job` is the result of attached_job(). It decides which streams there are. */
+static int exec_config_prepare(const struct service *job, struct exec_config *config,
+			       struct buf *ret_json, struct err *e)
 {
 	uint32_t rows, cols;
 
-	if (config->cmd.n == 0 || !*config->cmd.v[0])
+	if (job) {
+		config->tty = job->spec.task.container->tty;
+		config->attach_stdin = job->spec.task.container->open_stdin;
+	} else if (config->cmd.n == 0 || !*config->cmd.v[0]) {
 		return err_set(e, -EINVAL, "No exec command specified");
+	}
 	if (config->privileged)
 		return err_set(e, -EPERM,
 			       "a privileged exec is allowed only on the task's own node: use "
@@ -127,11 +168,11 @@ int task_exec_create(struct manager *m, const struct access_token *token, const 
 	int rc = task_exec_target(store, token, task, &t, e);
 
 	if (rc == 0)
-		rc = access_exec_check(token, store, t, e);
+		rc = task_exec_access_check(store, token, t, config, e);
 	if (rc == 0)
-		rc = exec_target_check(store, t, e);
+		rc = exec_target_check(store, t, config, e);
 	if (rc == 0)
-		rc = exec_config_check(config, &json, e);
+		rc = exec_config_prepare(attached_job(store, t, config), config, &json, e);
 	if (rc < 0)
 		return rc;
 	exec_forget_old(all);
@@ -170,7 +211,7 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 			       x->v.id);
 	if (!t)
 		return err_set(e, -ESRCH, "task %s no longer exists", x->v.task);
-	rc = exec_target_check(store, t, e);
+	rc = exec_target_check(store, t, &v->config, e);
 	if (rc < 0)
 		return rc;
 	if (rows && cols) {
@@ -190,7 +231,7 @@ int task_exec_start(struct task_exec *v, bool detach, uint32_t rows, uint32_t co
 	return 0;
 }
 
-/* Node failures */
+/* Failures of nodes and tasks */
 
 static void node_lost(struct task_execs *all, const char *node)
 {
@@ -205,12 +246,34 @@ static void node_lost(struct task_execs *all, const char *node)
 	}
 }
 
+/*
+ * Releases the client of a task that has ended without a result, and so perhaps without a start.
+ * After any other end, the node closes the stream when the client has all of the output.
+ */
+static void task_changed(struct task_execs *all, const struct task *t)
+{
+	bool exited = t->status.state == TASK_COMPLETE ||
+		      (t->status.state == TASK_FAILED && t->status.container &&
+		       t->status.container->exit_code);
+
+	if (exited || !task_state_final(t->status.state))
+		return;
+	for (struct live *x = all->first, *next; x; x = next) {
+		next = x->next;
+		if (!x->v.config.cmd.n && x->v.state != TASK_EXEC_CREATED &&
+		    strcmp(x->v.task, t->o.id) == 0)
+			live_broken(x, -ECANCELED, "the task was stopped");
+	}
+}
+
 static void exec_on_changed(void *arg, const struct object *old, const struct object *cur)
 {
 	const struct object *o = cur ? cur : old;
 
 	if (o->kind == KIND_NODE && (!cur || ((const struct node *)cur)->status.state == NODE_DOWN))
 		node_lost(arg, o->id);
+	if (cur && cur->kind == KIND_TASK)
+		task_changed(arg, (const struct task *)cur);
 }
 
 static void exec_on_applied(void *arg, uint64_t version, bool swapped)

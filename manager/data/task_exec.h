@@ -7,6 +7,9 @@
  *
  * If an attached client disconnects or this manager stops, the process keeps running, as it does
  * with a local exec, and its exit status is not recorded here.
+ *
+ * An exec without a command attaches to the task of an attached job (model/value/one_off.h), and
+ * thereby starts it.
  */
 #pragma once
 
@@ -37,6 +40,8 @@ struct task_exec_ops {
 	 * Offers stdout (1) or stderr (2) data. Returning false defers it until task_exec_resume().
 	 */
 	bool (*output)(void *arg, int stream, const void *p, size_t n);
+	/* Optional. A task's own command has begun to read its input. */
+	void (*input_read)(void *arg);
 	/* More input may be written. */
 	void (*drain)(void *arg);
 	/*
@@ -95,6 +100,9 @@ void task_exec_leave(struct task_exec *x);
 /* Resizes the terminal. Returns -ESRCH if the exec has ended. */
 int task_exec_resize(struct task_exec *x, uint32_t rows, uint32_t cols, struct err *e);
 
+/* Returns -EACCES unless the token may create an exec with this configuration in the task. */
+int task_exec_access_check(const struct store *store, const struct access_token *token,
+			   const struct task *t, const struct exec_config *config, struct err *e);
 /* Resolves `ref` to a task that the token sees, as described for task_exec_create(). */
 int task_exec_target(const struct store *store, const struct access_token *token, const char *ref,
 		     const struct task **ret, struct err *e);

@@ -256,6 +256,10 @@ static void live_on_recv(struct stream *s, const struct frame_view *f, void *dat
 	case DATA_TAKEN:
 		live_taken_read(x, f);
 		break;
+	case DATA_INPUT_READ:
+		if (x->ops && x->ops->input_read)
+			x->ops->input_read(x->arg);
+		break;
 	case DATA_EXIT:
 		exit_read(x, f);
 		break;

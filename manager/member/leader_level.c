@@ -11,6 +11,7 @@
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
+#include "model/value/one_off.h"
 #include "model/wire/publish_on.h"
 #include "model/wire/stack_request.h"
 
@@ -51,6 +52,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, r->op == CONTROL_PERSON_REMOVE, FEATURE_PEOPLE, "removing a person");
 	feature_use_add(u, r->op == CONTROL_PERSON_READMIT || r->op == CONTROL_TOKENS_CONFIRM,
 			FEATURE_SAFE_ACCESS, "readmitting a person or confirming tokens");
+	feature_use_add(u, r->one_off && r->one_off->attached, FEATURE_ATTACHED_RUN,
+			ATTACHED_RUN_FEATURE);
 	feature_use_add(u, r->kept, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE);
 	feature_use_add(u, r->foreign, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE);
 }

@@ -70,4 +70,5 @@
 #define FEATURE_ENCRYPT_ALL 9u    /* all traffic between nodes is encrypted */
 #define FEATURE_DATA_DEFAULTS 10u /* data is bound and backed up without a label */
 #define FEATURE_SAFE_ACCESS 10u   /* lasting revocation, host routes and link-local access */
+#define FEATURE_ATTACHED_RUN 10u  /* one-off tasks whose streams go to a client */
 #define FEATURE_LEVEL 10u         /* the level of this version */

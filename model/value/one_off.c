@@ -12,6 +12,7 @@ static const struct field one_off_fields[] = {
 	FIELD_TIME(T, 5, ended, "EndedAt", FIELD_OMIT),
 	FIELD_BOOL(T, 6, exclusive, NULL, 0),
 	CLOCK_STAMP_FIELDS(T, 7, since),
+	FIELD_STR(T, 10, token, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(one_off, one_off_fields, TABLE_REST(one_off));
@@ -26,6 +27,9 @@ static const struct field one_off_request_fields[] = {
 	FIELD_STR(T, 6, dir, "Dir", FIELD_OMIT),
 	FIELD_I64(T, 7, timeout, "Timeout", FIELD_OMIT),
 	FIELD_BYTES(T, 8, registry_auth, NULL, FIELD_SECRET),
+	FIELD_BOOL(T, 9, attached, NULL, 0),
+	FIELD_BOOL(T, 10, tty, "Tty", FIELD_OMIT),
+	FIELD_BOOL(T, 11, open_stdin, "OpenStdin", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(one_off_request, one_off_request_fields, TABLE_REST(one_off_request));

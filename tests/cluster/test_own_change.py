@@ -119,4 +119,4 @@ def test_the_verdicts_are_the_same_with_managers_of_0_2_0(make_cluster):
     test_a_superseded_change_fails(old)
     test_a_bad_build_under_the_same_tag_fails(old)
     test_a_failure_is_reported_while_another_service_waits(old)
-    assert "requires Shoal 0.3.0" in shoal(old, "service", "run", "again_app").stderr
+    assert "requires a newer version" in shoal(old, "service", "run", "again_app").stderr

@@ -263,7 +263,9 @@ def test_from_0_2_data_survives_and_bind_waits_for_the_last_manager(make_cluster
     with pytest.raises(Refused, match="version"):
         set_role(swarm, "m1", "w2", "manager")
     swarm.service("m1", "on-old", 0, Placement={"Constraints": ["node.hostname==w2"]})
-    assert succeed("service", "run", "on-old", "echo", "ran") == "ran\n"
+    once = succeed("service", "run", "--detach", "on-old", "echo", "ran").strip()
+    wait_for("the job's output", lambda: succeed("service", "logs", "--raw", once) == "ran\n")
+    succeed("service", "rm", once)
     swarm.service("m1", "old-log", 1, ["sh", "-c", "seq 20; sleep 600"],
                   Placement={"Constraints": ["node.hostname==w2"]})
     wait_for("a match on the old node", lambda: succeed("service", "logs", "--raw", "--search=17", "old-log") == "17\n")

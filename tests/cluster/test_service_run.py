@@ -1,12 +1,18 @@
 """`shoal service run`, with a service whose task is on a worker."""
 
+import fcntl
 import json
+import os
+import random
+import shlex
 import signal
+import struct
 import subprocess
+import termios
 
 import pytest
 from deploylib import IDLE, deploy, finish, service, shoal, start, succeeds
-from swarmlib import IMAGE, TOP
+from swarmlib import BIN, IMAGE, TOP
 from tokenlib import LISTEN, Client, token
 from waiting import wait_for
 
@@ -29,6 +35,16 @@ def run(swarm, script, *flags, name="shop_web", text=True):
     return shoal(swarm, "service", "run", *flags, name, "sh", "-c", script, text=text)
 
 
+def command(swarm, *flags):
+    return [str(BIN / "shoal"), "-H", f"unix://{swarm.socket('m1')}", "service", "run", *flags, "shop_web"]
+
+
+def in_shell(swarm, script, **how):
+    """Runs a shell script in which `run` is `shoal service run shop_web`."""
+    return subprocess.run(["sh", "-c", f'run() {{ {shlex.join(command(swarm))} "$@"; }}; {script}'],
+                          capture_output=True, timeout=180, check=False, cwd=swarm.base, **how)
+
+
 def jobs(swarm):
     return [s for s in swarm.get("m1", "/services") if "OneOff" in s]
 
@@ -46,11 +62,76 @@ def test_the_command_has_the_settings_of_the_service(swarm):
 
 
 @pytest.mark.slow
-def test_the_output_is_complete(swarm):
-    done = succeeds(run(swarm, "seq 50000; printf '%040000d' 1"))
-    assert done.stdout == "".join(f"{i + 1}\n" for i in range(50000)) + "1".zfill(40000)
-    done = run(swarm, r"printf 'a\377\0\r\n'", text=False)
-    assert done.stdout.decode() == "a\ufffd\0\r\n" and b"not UTF-8" in done.stderr
+@pytest.mark.parametrize("script", ["run cat <dump", "cat dump | run cat", "run cat <dump | (sleep 3; cat)"])
+def test_binary_input_and_output_arrive_unchanged(swarm, script):
+    dump = random.Random(1).randbytes(8_000_001)
+    (swarm.base / "dump").write_bytes(dump)
+    done = in_shell(swarm, script)
+    assert (done.returncode, done.stderr) == (0, b"") and done.stdout == dump
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("loop", ["cat list | while read -r x; do run echo $x; done",
+                                  "while read -r x; do run echo $x; done <list"])
+def test_a_command_that_reads_no_input_leaves_it_to_the_script(swarm, loop):
+    (swarm.base / "list").write_text("a\nb\nc\n")
+    done = in_shell(swarm, loop)
+    assert (done.returncode, done.stdout) == (0, b"a\nb\nc\n"), done.stderr
+
+
+@pytest.mark.slow
+def test_input_is_consumed_once_and_its_failure_is_reported(swarm):
+    assert in_shell(swarm, "run cat; echo then; cat", input=b"a\n").stdout == b"a\nthen\n"
+    assert in_shell(swarm, "run cat", input=b"").returncode == 0
+    unread = subprocess.run([*command(swarm, "-i=false"), "cat"], input=b"a", capture_output=True, check=True)
+    assert unread.stdout == b""
+    done = in_shell(swarm, "run cat <.")
+    assert done.returncode == 125 and b"cannot read the standard input" in done.stderr and not jobs(swarm)
+    done = in_shell(swarm, "run seq 100000 >/dev/full", input=b"")
+    assert done.returncode == 125 and b"its output is incomplete" in done.stderr
+
+
+@pytest.mark.slow
+def test_an_open_pipe_without_data_does_not_delay_the_end(swarm):
+    with subprocess.Popen([*command(swarm), "echo", "ran"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+        assert (client.wait(180), client.stdout.read()) == (0, b"ran\n")
+
+
+@pytest.mark.slow
+def test_a_terminal_has_its_size_and_its_command_ends_with_the_client(swarm):
+    def shell(script):
+        return subprocess.Popen([*command(swarm, "-it"), "sh", "-c", script], stdin=terminal, stdout=terminal)
+
+    master, terminal = os.openpty()
+    fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("4H", 31, 97, 0, 0))
+    with open(master, "r+b", buffering=0) as screen, open(terminal, "rb"):
+        client = shell("stty size; read code; exit $code")
+        assert screen.readline().strip() == b"31 97"
+        screen.write(b"9\r")
+        assert (screen.readline().strip(), client.wait(180)) == (b"9", 9)
+        client = shell("echo ready; sleep 9999")
+        assert screen.readline().strip() == b"ready"
+        client.kill()
+        client.wait()
+        wait_for("the job has ended", lambda: "EndedAt" in jobs(swarm)[0]["OneOff"])
+    succeeds(shoal(swarm, "service", "rm", jobs(swarm)[0]["ID"]))
+
+
+@pytest.mark.slow
+def test_a_detached_command_has_a_log(swarm):
+    job = succeeds(run(swarm, "echo kept", "--detach")).stdout.strip()
+    wait_for("the job has ended", lambda: "EndedAt" in jobs(swarm)[0]["OneOff"])
+    assert shoal(swarm, "service", "logs", "--raw", job).stdout == "kept\n"
+    succeeds(shoal(swarm, "service", "rm", job))
+
+
+@pytest.mark.slow
+def test_a_command_does_not_run_without_its_client(swarm):
+    job = swarm.ask("m1", "POST", "/services/shop_web/run/attached", {"Command": ["touch", "/data/ran"]})["ID"]
+    wait_for("the job has ended", lambda: "EndedAt" in jobs(swarm)[0]["OneOff"], 150)
+    assert "no client attached within 60 seconds" in swarm.tasks("m1", job, False)[0]["Status"]["Err"]
+    succeeds(shoal(swarm, "service", "rm", job))
+    succeeds(run(swarm, "test ! -e /data/ran"))
 
 
 @pytest.mark.slow
@@ -68,26 +149,28 @@ def test_the_task_gets_no_traffic_and_stops_at_an_interrupt(swarm):
 
 
 @pytest.mark.slow
-def test_the_task_outlives_a_killed_client(swarm):
+def test_the_task_outlives_a_killed_client_and_logs_nothing(swarm):
     client, job = started(swarm, "until [ -e /data/killed ]; do sleep 0.1; done; echo finished")
     client.kill()
     finish(client)
     succeeds(run(swarm, "touch /data/killed"))
     wait_for("the job has ended", lambda: "EndedAt" in jobs(swarm)[0]["OneOff"])
-    assert shoal(swarm, "service", "logs", "--raw", job["ID"]).stdout == "started\nfinished\n"
+    assert swarm.tasks("m1", job["ID"], False)[0]["Status"]["State"] == "complete"
+    assert succeeds(shoal(swarm, "service", "logs", "--raw", job["ID"])).stdout == ""
     succeeds(shoal(swarm, "service", "rm", job["ID"]))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("node", ["m1", "w1"])
-def test_a_daemon_crash_repeats_neither_the_task_nor_its_output(swarm, node):
-    client, _ = started(swarm, f"until [ -e /data/{node} ]; do sleep 0.1; done; echo finished; exit 3")
+def test_a_daemon_crash_fails_the_client_but_not_the_command(swarm, node):
+    client, _ = started(swarm, f"until [ -e /data/{node} ]; do sleep 0.1; done; echo finished")
     swarm.kill_now(node)
     swarm.wait_ended(node)
     swarm.tool("start", node)
     swarm.exec_in(swarm.wait_running("m1", "shop_web", 1)[0], "touch", f"/data/{node}")
     done = finish(client)
-    assert (done.returncode, done.stdout) == (3, "finished\n"), done.stderr
+    assert (done.returncode, done.stdout) == (125, ""), done.stderr
+    assert "exited with status 0, but its output is incomplete" in done.stderr
 
 
 @pytest.mark.slow
@@ -97,6 +180,8 @@ def test_a_daemon_crash_repeats_neither_the_task_nor_its_output(swarm, node):
     (["--timeout=0s", "shop_web"], 125, "positive"),
     (["--image=", "shop_web"], 125, "--image is empty"),
     (["--image=NOT VALID", "--no-resolve-image", "shop_web", "true"], 125, "Image"),
+    (["-d", "-i", "shop_web"], 125, "--detach cannot be combined"),
+    (["-it", "shop_web"], 125, "not a TTY"),
     (["absent"], 125, "not found"),
 ])
 def test_a_failure_names_its_cause(swarm, args, status, text):
@@ -131,3 +216,25 @@ def test_a_token_runs_only_what_it_could_deploy(swarm):
     (job,) = jobs(swarm)
     succeeds(deploy(swarm, "own", {"plain": service()}, "--prune"))
     assert ci.ask("m1", "DELETE", f"/services/{job['ID']}")[0] == 200
+
+
+@pytest.mark.slow
+def test_only_the_token_that_created_a_job_attaches_to_it(swarm):
+    def waiting(job):
+        return wait_for("the task waits", lambda: [t["ID"] for t in swarm.tasks("m1", job, False)
+                                                   if t["Status"]["State"] == "starting"])[0]
+
+    succeeds(deploy(swarm, "team", {"app": service()}))
+    image = f"image={IMAGE.split(':')[0]}"
+    own = Client(swarm, token(swarm, "own", "deploy", Stacks=["team"], Grants=[image]))
+    other = Client(swarm, token(swarm, "other", "deploy", Stacks=["team"], Grants=[image, "exec"]))
+    path, body = "/services/team_app/run/attached", {"Command": ["echo", "ran"]}
+    created = [json.loads(own.ask("m1", "POST", path, body).body)["ID"], swarm.ask("m1", "POST", path, body)["ID"]]
+    task, admins = map(waiting, created)
+    for client, target, config in (other, task, {}), (own, admins, {}), (own, task, {"Cmd": ["sh"]}):
+        assert client.ask("m1", "POST", f"/tasks/{target}/exec", config).status == 403
+    assert own.ask("m1", "POST", "/tasks/team_app.1/exec", {}).status == 403
+    made = json.loads(own.ask("m1", "POST", f"/tasks/{task}/exec", {}).body)["Id"]
+    with own.stream("m1", "POST", f"/exec/{made}/start", {}, Connection="Upgrade", Upgrade="tcp") as sock:
+        assert sock.makefile("rb").read() == b"\1\0\0\0\0\0\0\4ran\n\1" + bytes(7)
+    succeeds(shoal(swarm, "service", "rm", *created))

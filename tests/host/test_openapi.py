@@ -271,6 +271,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     assert call("Audit", 200, query="tail=all")
     call("Audit", 400, query="tail=some")
     call("ServiceRun", 201, body={"Args": ["true"]})
+    call("ServiceRunAttached", 201, body={"Args": ["true"], "OpenStdin": True})
     call("ServiceRun", 400, body={"Timeout": -1})
     swarm.docker("service", "update", "-d", "--replicas", "2", "--constraint-add", "node.labels.absent==1", "db")
     wait_for("a problem is listed", lambda: call("ProblemList", 200, query="service=db")["Problems"])

@@ -110,6 +110,8 @@ static bool attach_on_frame(void *arg, const struct shim_frame *f)
 			attach_ended(a);
 		return true;
 	}
+	if (f->type == SHIM_STDIN)
+		return a->ops->output(a->arg, ENGINE_STDIN, "", 0);
 	if (f->type != SHIM_STDOUT && f->type != SHIM_STDERR)
 		return true;
 	return a->ops->output(a->arg, stream, f->body, f->len);
@@ -384,9 +386,10 @@ static void evict_leaving(struct attaches *l)
 struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 				   const struct engine_attach_ops *ops, void *arg, struct err *err)
 {
+	const unsigned all = ENGINE_STDIN | ENGINE_STDOUT | ENGINE_STDERR | ENGINE_STDIN_NOTICE;
 	struct engine_attach *a;
 
-	if (!streams || (streams & ~(unsigned)(ENGINE_STDIN | ENGINE_STDOUT | ENGINE_STDERR))) {
+	if (!streams || (streams & ~all)) {
 		(void)err_set(err, -EINVAL,
 			      "specify at least one stream to attach to: stdin, stdout or stderr");
 		return NULL;
@@ -426,6 +429,20 @@ struct engine_attach *engine_attach(struct engine *engine, struct container *c, 
 	if (a && c->status == CONTAINER_RUNNING)
 		connect_start(a, NULL);
 	return a;
+}
+
+struct engine_attach *engine_attach_first(struct engine *engine, struct container *c,
+					  unsigned streams, const char *console_size,
+					  const struct engine_attach_ops *ops, void *arg,
+					  struct err *err)
+{
+	if (c->status != CONTAINER_CREATED || engine_container_is_starting(c) ||
+	    engine_container_is_attached(c)) {
+		(void)err_set(err, -EBUSY, "container %s has already had a client", c->name);
+		return NULL;
+	}
+	str_set(&c->host.console_size, console_size);
+	return engine_attach(engine, c, streams, ops, arg, err);
 }
 
 bool engine_container_is_attached(const struct container *c)

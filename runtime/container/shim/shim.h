@@ -71,6 +71,8 @@ struct shim {
 	int in; /* the container's stdin; -1 if closed or never opened */
 	struct buf in_buf;
 	bool in_closing; /* close `in` once in_buf is empty */
+	int in_size;     /* the usual capacity of `in` while its first read is awaited, or 0 */
+	bool in_written;
 	bool terminal;
 	bool stdin_once;
 	bool die_with_spawner;
@@ -199,10 +201,15 @@ int stdio_open(struct shim *s, const struct spec *spec, bool open_stdin, int ret
 	       struct err *e);
 /* Adopts the terminal master once the container has been created. */
 void stdio_take_console(struct shim *s);
-void stdio_read(struct shim *s, struct output *o);
+/* Returns whether it has read output. */
+bool stdio_read(struct shim *s, struct output *o);
+/* Prepares for SHIM_STREAM_STDIN_NOTICE. */
+int stdio_watch_stdin(struct shim *s);
+/* Returns whether to poll the container's stdin, and to pass the result to stdio_writable(). */
+bool stdio_polls_stdin(const struct shim *s);
+void stdio_writable(struct shim *s, short revents);
 /* Queues input for the container. Drops it if stdin is closed or the queue is full. */
 void stdio_feed(struct shim *s, const void *data, size_t n);
-void stdio_write(struct shim *s);
 void stdio_close_stdin(struct shim *s);
 /* Records how much output is left at the program's exit. That much is read despite backpressure. */
 void stdio_count_unread(struct shim *s);

@@ -162,7 +162,7 @@ static size_t loop_fill(struct shim *s, struct pollfd *pf, bool paused, int dns,
 		{s->starting ? s->container.sync : -1, POLLIN, 0},
 		{paused && !s->out[0].unread ? -1 : s->out[0].fd, POLLIN, 0},
 		{paused && !s->out[1].unread ? -1 : s->out[1].fd, POLLIN, 0},
-		{s->in_buf.len ? s->in : -1, POLLOUT, 0},
+		{stdio_polls_stdin(s) ? s->in : -1, POLLOUT, 0},
 		{dns, POLLIN, 0},
 		log,
 	};
@@ -212,11 +212,11 @@ static void loop_turn(struct shim *s, int timeout_ms)
 			peer_read(s, p);
 	}
 	if (pf[3].revents)
-		stdio_read(s, &s->out[0]);
+		(void)stdio_read(s, &s->out[0]);
 	if (pf[4].revents)
-		stdio_read(s, &s->out[1]);
+		(void)stdio_read(s, &s->out[1]);
 	if (pf[5].revents)
-		stdio_write(s);
+		stdio_writable(s, pf[5].revents);
 	if (pf[6].revents)
 		dns_refuse(s);
 	if (pf[7].revents)

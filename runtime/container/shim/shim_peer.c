@@ -361,12 +361,16 @@ static void on_attach(struct shim *s, struct peer *p, const struct shim_frame *f
 {
 	uint32_t streams;
 
-	if (shim_get_u32s(f, &streams, 1) < 0 || (streams & ~7u) || !streams) {
+	if (shim_get_u32s(f, &streams, 1) < 0 || (streams & ~15u) || !streams) {
 		peer_reply(p, f->id, -EINVAL, 0, "invalid set of streams to attach");
 		return;
 	}
 	if (s->exited) {
 		peer_reply(p, f->id, -ESRCH, 0, "the container has stopped");
+		return;
+	}
+	if ((streams & SHIM_STREAM_STDIN_NOTICE) && stdio_watch_stdin(s) < 0) {
+		peer_reply(p, f->id, -EINVAL, 0, "cannot watch the container's stdin");
 		return;
 	}
 	p->streams = streams;

@@ -62,7 +62,7 @@ enum shim_type {
 	SHIM_EXITED = 98,     /* SHIM_STATE's body; output may still follow on attached streams */
 	SHIM_LOG_REPORT = 99, /* struct shim_log_report; repeated for each new subscriber */
 	/* Streams */
-	SHIM_STDIN = 112,  /* client to shim */
+	SHIM_STDIN = 112,  /* client to shim; the other way, the empty SHIM_STREAM_STDIN_NOTICE */
 	SHIM_STDOUT = 113, /* shim to client */
 	SHIM_STDERR = 114,
 	SHIM_EOF = 115, /* client: no more stdin; shim: no more output on any stream */
@@ -72,6 +72,8 @@ enum shim_streams {
 	SHIM_STREAM_STDIN = 1,
 	SHIM_STREAM_STDOUT = 2,
 	SHIM_STREAM_STDERR = 4,
+	/* Once the program has read its first input, up to a page. Request it before the start. */
+	SHIM_STREAM_STDIN_NOTICE = 8,
 };
 
 enum shim_fd {

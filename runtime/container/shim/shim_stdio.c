@@ -14,6 +14,8 @@
 #include "runtime/container/shim/shim.h"
 #include "runtime/container/userns.h"
 
+#define LAST_READS 32 /* enough for a pipe of the largest size that a user can set */
+
 static int make_pipe(int *ret_ours, int *ret_theirs, bool we_write, struct err *e)
 {
 	int p[2];
@@ -85,21 +87,22 @@ static void end_output(struct shim *s, struct output *o)
 	fd_close_at(&o->fd);
 }
 
-void stdio_read(struct shim *s, struct output *o)
+bool stdio_read(struct shim *s, struct output *o)
 {
 	static char data[LIMIT_SHIM_READ];
 	ssize_t n = read(o->fd, data, sizeof(data));
 
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
-		return;
+		return false;
 	/* A terminal master returns EIO once the last process has closed the slave. */
 	if (n <= 0) {
 		end_output(s, o);
-		return;
+		return false;
 	}
 	o->unread = MAX_OF(o->unread - (int)n, 0);
 	logging_add(s, o, data, (size_t)n);
 	peers_output(s, o, data, (size_t)n);
+	return true;
 }
 
 static void close_in(struct shim *s)
@@ -113,12 +116,16 @@ static void close_in(struct shim *s)
 void stdio_close(struct shim *s)
 {
 	close_in(s);
-	for (int i = 0; i < 2; i++)
-		if (s->out[i].fd >= 0)
-			end_output(s, &s->out[i]);
+	for (struct output *o = s->out; o < s->out + 2; o++) {
+		/* A slow client or a busy host may have kept the loop from reading the rest. */
+		for (int i = 0; i < LAST_READS && o->fd >= 0 && stdio_read(s, o);)
+			i++;
+		if (o->fd >= 0)
+			end_output(s, o);
+	}
 }
 
-void stdio_write(struct shim *s)
+static void stdio_write(struct shim *s)
 {
 	while (s->in >= 0 && s->in_buf.len) {
 		ssize_t n = write(s->in, s->in_buf.p, s->in_buf.len);
@@ -132,9 +139,40 @@ void stdio_write(struct shim *s)
 			return;
 		}
 		buf_shift(&s->in_buf, (size_t)n);
+		s->in_written = true;
 	}
 	if (s->in_closing && s->in >= 0 && !s->terminal)
 		close_in(s);
+}
+
+/* A pipe of one page becomes writable only when all of its content has been read. */
+int stdio_watch_stdin(struct shim *s)
+{
+	int size = fcntl(s->in, F_GETPIPE_SZ);
+
+	if (size < 0 || fcntl(s->in, F_SETPIPE_SZ, 1) < 0)
+		return -errno;
+	s->in_size = size;
+	return 0;
+}
+
+bool stdio_polls_stdin(const struct shim *s)
+{
+	return s->in_buf.len || (s->in_size && s->in_written);
+}
+
+void stdio_writable(struct shim *s, short revents)
+{
+	static const struct output notice = {.frame = SHIM_STDIN,
+					     .stream = SHIM_STREAM_STDIN_NOTICE};
+
+	if (s->in_size && s->in_written) {
+		(void)fcntl(s->in, F_SETPIPE_SZ, s->in_size);
+		s->in_size = 0;
+		if (revents & POLLOUT) /* otherwise the program has closed its stdin */
+			peers_output(s, &notice, NULL, 0);
+	}
+	stdio_write(s);
 }
 
 void stdio_feed(struct shim *s, const void *data, size_t n)

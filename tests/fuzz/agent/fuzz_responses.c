@@ -122,7 +122,7 @@ static void http_try(struct fuzz_input in)
 
 static void frames_read(struct fuzz_input in, size_t step, struct buf *ret)
 {
-	struct demux d = {.skip = in.n % 4};
+	struct demux d = {0};
 	bool valid = true;
 
 	d.out = d.err = open_memstream(&ret->p, &ret->len);

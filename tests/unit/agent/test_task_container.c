@@ -6,7 +6,6 @@
 #include <errno.h>
 
 #include "agent/worker/task_container.h"
-#include "base/limits/disk.h"
 #include "base/mem.h"
 
 static const struct task_node node = {
@@ -79,29 +78,10 @@ static void bad_templates_are_refused(void **state)
 	}
 }
 
-static void a_log_is_rotated_only_if_nothing_configures_it(void **state)
-{
-	struct strmap_entry option = {(char *)"max-size", (char *)"-1"};
-	const struct log_config none = {0}, driver = {.type = (char *)"journald"};
-	const struct log_config options = {.config = {&option, 1}};
-	const struct task rotating = {.rotates_log = true};
-	struct log_config log = {0};
-
-	task_log_rotation_apply(&task, &none, &log);
-	task_log_rotation_apply(&rotating, &driver, &log);
-	task_log_rotation_apply(&rotating, &options, &log);
-	assert_int_equal(log.config.n, 0);
-	task_log_rotation_apply(&rotating, &none, &log);
-	assert_string_equal(strmap_get(&log.config, "max-size"), LIMIT_TASK_LOG_SIZE);
-	assert_string_equal(strmap_get(&log.config, "max-file"), LIMIT_TASK_LOG_FILES);
-	table_done(&log_config_table, &log);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(all_is_carried_over),
-		TEST(a_log_is_rotated_only_if_nothing_configures_it),
 		TEST(bad_templates_are_refused),
 	};
 
