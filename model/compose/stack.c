@@ -66,6 +66,13 @@ char *stack_name_of(struct compose_project *p, const struct stack *s, const char
 	return name;
 }
 
+static bool setting_is_default(const struct compose_node *n)
+{
+	if (strcmp(n->key, "enable_ipv4") == 0)
+		return n->type == COMPOSE_NULL || !compose_is_default(n, NULL);
+	return compose_is_default(n, strcmp(n->key, "driver") == 0 ? "overlay local" : NULL);
+}
+
 /*
  * Refuses the settings of an external object, which the stack neither creates nor changes. Files
  * often repeat that a network is an attachable overlay, which does not affect their services.
@@ -78,7 +85,7 @@ static void external_keys_check(struct compose_project *p, const struct compose_
 		const struct compose_node *n = declared->v[i];
 
 		if (!str_has_prefix(n->key, "x-") && !str_is_one_of(n->key, naming) &&
-		    !compose_is_default(n, strcmp(n->key, "driver") == 0 ? "overlay local" : NULL))
+		    !setting_is_default(n))
 			compose_problem(
 				p, n,
 				"%.60s cannot be used with external, because the stack does "
@@ -236,8 +243,8 @@ static void network_make(struct compose_project *p, struct stack *s, const char 
 	if (!spec.driver)
 		spec.driver = xstrdup("overlay");
 	/*
-	 * A bridge would connect only the tasks of one node. Without a driver, the managers create an
-	 * overlay network, and accept a bridge that exists.
+	 * A bridge would connect only the tasks of one node. Without a driver, the managers create
+	 * an overlay network, and accept a bridge that exists.
 	 */
 	if (strcmp(spec.driver, "bridge") == 0 && !spec.options.n)
 		str_set(&spec.driver, NULL);

@@ -1,4 +1,4 @@
-"""Each key of a Compose file takes effect on a deployed stack, or the response names it.
+"""Each key of a Compose file takes effect on a deployed stack, or is refused by name.
 
 The keys are those of the Compose schema. A case deploys a base file, changes one key and deploys again. A container's
 settings are read from the running container, because a specification can hold what no node applies.
@@ -75,6 +75,15 @@ WITHOUT_EFFECT = {
     "services.a.ports.app_protocol": "it is a hint that nothing acts on",
     "services.a.pull_refresh_after": "each deployment resolves the tag again",
     "services.a.(attach|develop.*)": "it concerns only a command of Compose",
+}
+
+# The keys for which a warning is enough.
+WARNED = {
+    "services.a.build.*": "as with Compose, the image is built only on request",
+    "services.a.mem_swappiness": "it applies only on nodes with cgroup v1",
+    "services.a.(profiles|volumes.source)": "it applies, and leaves an object unused",
+    "volumes.n.external.*": "the tasks wait for the volume",
+    "volumes.n.labels|services.a.volumes.volume.labels": "they apply where the volume is created",
 }
 
 
@@ -220,6 +229,12 @@ def outcome(stack, base, base_container, path):
     return "applied" if container != base_container else "ignored"
 
 
+def permitted(variant, key):
+    if re.fullmatch("|".join(WITHOUT_EFFECT), key) or (variant, key) == ("external", "networks.n.attachable"):
+        return ["ignored"]
+    return ["applied", "refused", *["warned"] * bool(variant == "unused" or re.fullmatch("|".join(WARNED), key))]
+
+
 @pytest.fixture(scope="module")
 def caller(tmp_path_factory):
     with scopelib.manager(tmp_path_factory.mktemp("keys"), "--allow-privileged-tasks", "--allow-task-device=/dev/null",
@@ -228,14 +243,14 @@ def caller(tmp_path_factory):
         host.docker("tag", IMAGE, VALUES["a.image"])
         for name in "outside", "shared", "n":
             made.post("/networks/create", {"Name": name, "Driver": "overlay"})
-            made.post("/volumes/create", {"Name": name})
             for kind in "secrets", "configs":
                 made.post(f"/{kind}/create", {"Name": name, "Data": "eA=="})
+        made.post("/volumes/create", {"Name": "outside"})
         yield made
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_a_changed_key_is_applied_or_named(caller, tmp_path, variant):
+def test_a_changed_key_is_applied_or_refused(caller, tmp_path, variant):
     stack, base, (edit, selection) = Stack(caller, variant), base_file(tmp_path), VARIANTS[variant]
     edit(base)
     try:
@@ -249,7 +264,5 @@ def test_a_changed_key_is_applied_or_named(caller, tmp_path, variant):
     finally:
         caller.ask("DELETE", f"/stacks/{variant}")
     print(variant, dict(collections.Counter(result.split(":")[0] for result in outcomes.values())))
-    faults = [f"{key}: {result}" for key, result in outcomes.items()
-              if result not in (["ignored"] if re.fullmatch("|".join(WITHOUT_EFFECT), key)
-                                else ["applied", "warned", "refused"])]
+    faults = [f"{key}: {result}" for key, result in outcomes.items() if result not in permitted(variant, key)]
     assert not faults, "\n".join(faults)
