@@ -136,8 +136,9 @@ void compose_number(struct compose_project *p, const struct compose_node *n, int
 }
 
 /*
- * Returns whether the mode is of the usual kind: it has no special bits, no class has more rights
- * than the one above it, and whoever may write has all the rights of the owner, including reading.
+ * Returns whether the mode is of the usual kind: its only special bit is that of /tmp, no class has
+ * more rights than the one above it, and whoever may write has all the rights of the owner,
+ * including reading.
  */
 static bool mode_is_usual(int64_t mode)
 {
@@ -150,7 +151,7 @@ static bool mode_is_usual(int64_t mode)
 			return false;
 		above = rights;
 	}
-	return mode == 01777 || (mode <= 0777 && owner & S_IROTH);
+	return mode <= 0777 ? owner & S_IROTH : (mode | 07) == 01777;
 }
 
 /* JSON and `docker stack config` write modes in decimal, so 288 must remain valid for 0440. */
@@ -161,7 +162,8 @@ void compose_mode(struct compose_project *p, const struct compose_node *n, uint3
 	compose_number(p, n, 0, 07777, &mode);
 	if (mode < 0)
 		return;
-	if (*n->text != '0' && !n->text[strspn(n->text, "01234567")] && !mode_is_usual(mode))
+	if (*n->text != '0' && !n->text[strspn(n->text, "01234567")] && !mode_is_usual(mode) &&
+	    mode_is_usual(strtoll(n->text, NULL, 8)))
 		compose_problem(p, n,
 				"mode: %s is a decimal number, which gives the permissions %#o; "
 				"write 0%s, or %#o if you mean those",

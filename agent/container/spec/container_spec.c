@@ -410,7 +410,7 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 	bool tmpfs = strcmp(m->type, "tmpfs") == 0;
 	bool part = container_mount_subpath(in->c, m) || strcmp(m->type, "image") == 0;
 	auto_free char *path = part ? run_dir_volume(in->files_dir, i) : NULL;
-	auto_buf options = BUF_INIT(1024);
+	auto_buf options = BUF_INIT(SIZE_MAX / 2); /* the request's size bounds it */
 	int rc = 0;
 
 	if (tmpfs) {

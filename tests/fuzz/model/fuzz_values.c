@@ -19,7 +19,7 @@
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c
  * Covers: model/swarm/task_defaults.c model/value/backup_labels.c:retention_*
- * Covers: model/swarm/proxy_front.c:*_parse model/value/lifetime.c
+ * Covers: model/swarm/proxy_front.c:*_parse model/value/lifetime.c model/service/tmpfs.c
  * Options: -max_len=1024
  */
 #include <sys/stat.h>
@@ -46,6 +46,7 @@
 #include "model/host/userns.h"
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/mount.h"
+#include "model/service/tmpfs.h"
 #include "model/swarm/proxy_front.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/task_defaults.h"
@@ -99,6 +100,17 @@ static void address_try(const char *text)
 	(void)publish_address_parse(text, &(struct publish_address){0});
 }
 
+/* Options that are valid as text are also valid as lists. */
+static void tmpfs_try(const char *text)
+{
+	CLEANUP(strs_done) struct strs options = {0};
+	struct mount m = {0};
+
+	if (mount_tmpfs_parse(text, &m, &e) == 0)
+		assert(mount_tmpfs_options(m.tmpfs, &options, &e) == 0);
+	table_done(&mount_table, &m);
+}
+
 static void scalar_try(const char *text)
 {
 	mode_t mode = S_IFDIR | 0640;
@@ -120,6 +132,7 @@ static void scalar_try(const char *text)
 	(void)log_level_parse(text, &(enum log_level){0});
 	(void)task_state_parse(text, &(enum task_state){0});
 	(void)port_protocol_parse(text, &(enum port_protocol){0});
+	tmpfs_try(text);
 	(void)fuzz_accepted(node_availability_parse(text, &(enum node_availability){0}, &e), &e);
 }
 

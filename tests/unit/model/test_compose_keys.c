@@ -136,7 +136,7 @@ static void other_spellings_of_compose_are_applied(void **state)
 		container_make(&m, A "    tty: y\n    mem_limit: 512Mi\n    ports: ['53:53/UDP']\n"
 				     "    userns_mode: host\n    entrypoint: ''\n    command: run\n"
 				     "    volumes: ['/a:/a', '/a:/a']\n"
-		      "    extra_hosts: ['h:192.0.2.1', 'h=2001:db8::1']\n");
+				     "    extra_hosts: ['h:192.0.2.1', 'h=2001:db8::1']\n");
 
 	assert_true(c->tty);
 	assert_int_equal(c->mounts.n, 1);
@@ -152,9 +152,9 @@ static void other_spellings_of_compose_are_applied(void **state)
 /* Each usual mode is valid in octal and in decimal, and is refused without its leading zero. */
 static void a_mode_without_its_leading_zero_is_refused(void **state)
 {
-	static const unsigned modes[] = {0400, 0440, 0444, 0500, 0540, 0550, 0555,
-					 0600, 0640, 0644, 0660, 0664, 0666, 0700,
-					 0711, 0750, 0755, 0770, 0775, 0777, 01777};
+	static const unsigned modes[] = {0400, 0440, 0444, 0500, 0540,  0550, 0555, 0600,
+					 0640, 0644, 0660, 0664, 0666,  0700, 0711, 0750,
+					 0755, 0770, 0775, 0777, 01770, 01777};
 	static const char secret[] =
 		A "    secrets: [{source: s, mode: %s}]\nsecrets: {s: {content: x}}\n";
 
