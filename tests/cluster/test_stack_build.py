@@ -1,6 +1,7 @@
 """`stack deploy --build` takes source directories to services on every node, without a registry."""
 
 import json
+import os
 import shutil
 from pathlib import Path
 
@@ -62,9 +63,9 @@ def test_every_node_runs_the_build_and_only_changed_services_roll(swarm, tmp_pat
     deploy(swarm, tmp_path, services, secrets=secrets)
     assert versions(swarm, "Shop_web") == web
 
-    # The second change returns to an image that is older than the running one.
+    # The second change returns to an image that is older than the running one. Both have one size and date.
     for version in ("two", "one"):
-        write_tree(tmp_path, {"web/version": version})
+        os.utime(write_tree(tmp_path, {"web/version": version}) / "web/version", (1, 1))
         deploy(swarm, tmp_path, services, secrets=secrets)
         wait_version(swarm, "Shop_web", version, 5)
         wait_version(swarm, "Shop_worker", version, 1)
