@@ -17,6 +17,7 @@
 #include "cli/call.h"
 #include "cli/container/exec.h"
 #include "cli/image/credentials.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_image.h"
@@ -83,7 +84,8 @@ static int run_streams_choose(const struct flags *f, struct attached *a, struct 
 		       !isatty(STDIN_FILENO);
 	a->input = a->on_demand || flag_true(f, "interactive");
 	if (flag_true(f, "detach") && (a->input || a->tty))
-		return err_set(e, -EINVAL, "--detach cannot be combined with --interactive or --tty");
+		return err_set(e, -EINVAL,
+			       "--detach cannot be combined with --interactive or --tty");
 	if (a->tty && !isatty(STDIN_FILENO) && a->input)
 		return err_set(e, -ENOTTY, "the input device is not a TTY: omit --tty");
 	return 0;
@@ -164,7 +166,7 @@ static int run_wait(struct service_run *r, enum task_state state, struct err *e)
 			return rc;
 		why = text_plain(str_or_empty(r->task.status.err), "");
 		if (*why && strcmp(why, str_or_empty(shown)) != 0)
-			(void)fprintf(r->c->err, "waiting: %s\n", why);
+			cli_message(r->c, "waiting: %s", why);
 		str_set(&shown, why);
 		(void)poll(NULL, 0, RUN_POLL_MS);
 	}
@@ -181,14 +183,15 @@ static void run_streams_forward(struct service_run *r)
 
 	if (opened)
 		rc = attached_run(a, &end, &r->output);
-	/* After a signal the connection stays open, or the command would see an end of its input. */
+	/* After a signal the connection stays open, or the command would see an end of its input.
+	 */
 	if (rc == 0 || run_signal)
 		return;
 	r->abandoned = !opened || a->tty || a->input_partial;
 	if (r->abandoned)
 		return;
 	attached_close(a);
-	(void)fprintf(r->c->err, "The output ends here; waiting for the command's result.\n");
+	cli_message(r->c, "The output ends here; waiting for the command's result.");
 }
 
 /* Returns the command's exit status, and sets `e` if there is more to report. */
@@ -234,8 +237,8 @@ static void run_remove(struct service_run *r)
 			r->id);
 		(void)cli_fail(r->c, &e);
 	}
-	while (rc == 0 && (run_signal || r->abandoned) && r->task.id && !task_state_final(r->task.status.state) &&
-	       clock_mono_ns() < until) {
+	while (rc == 0 && (run_signal || r->abandoned) && r->task.id &&
+	       !task_state_final(r->task.status.state) && clock_mono_ns() < until) {
 		(void)poll(NULL, 0, RUN_POLL_MS);
 		rc = run_read(r, "/tasks/%", r->task.id, &task_view_table, &r->task, &e);
 	}
@@ -254,10 +257,11 @@ static int run_follow(struct service_run *r)
 	if (rc == 0) /* the reason for a stop explains more than the streams' failure */
 		rc = run_wait(r, r->abandoned ? TASK_STARTING : TASK_COMPLETE, &e);
 	if (run_signal) {
-		(void)fprintf(r->c->err, "Stopping the task.\n");
+		cli_message(r->c, "Stopping the task.");
 		status = 128 + run_signal;
 	} else if (rc == 0 && !run_stopped(r) && !task_state_final(r->task.status.state)) {
-		(void)err_set(&result, -EIO, "stopping the task, because its streams have failed: %s",
+		(void)err_set(&result, -EIO,
+			      "stopping the task, because its streams have failed: %s",
 			      err_text(&r->output));
 	} else if (rc < 0 && refusal_is_not_found(r->c, &e)) {
 		(void)err_set(&result, rc, "the task's result is unknown: job %s was removed",
@@ -295,9 +299,8 @@ int cli_service_run(struct cli *c, const struct flags *f)
 	r.id = str_or_empty(created.id);
 	if (flag_true(f, "detach")) {
 		(void)fprintf(c->out, "%s\n", r.id);
-		(void)fprintf(c->err,
-			      "Nothing was checked: see `shoal service ps %s` for the result.\n",
-			      r.id);
+		cli_message(c, "Nothing was checked: see `shoal service ps %s` for the result.",
+			    r.id);
 	} else {
 		(void)sigaction(SIGINT, &stop, NULL);
 		(void)sigaction(SIGTERM, &stop, NULL);

@@ -66,9 +66,9 @@ void page_labels(struct page *p)
 	auto_free char *reserved = reserved_prefixes();
 
 	page_title(p, "Label reference", "model/value/labels.def");
-	page_text(p,
-		  "Shoal's extensions are configured with labels, so they work with the Docker "
-		  "CLI, the SDKs and Compose files. Durations are written like `30s` or `1h30m`.");
+	page_text(p, "Shoal's extensions are configured with labels, so they work with the Docker "
+		     "CLI, the SDKs and Compose files. Durations are written like `30s`, `1h30m` "
+		     "or `3d`.");
 	page_text(p,
 		  "Creating or updating a service, or creating a container, with an unknown "
 		  "`" LABEL_PREFIX "` label gives a warning with the nearest name. Unknown service "

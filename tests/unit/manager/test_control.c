@@ -1,6 +1,7 @@
 /*
  * Tests of the control requests for services, networks and swarm settings.
  */
+#include "manager/rules/node_level.h"
 #include "unit/manager/control_rig.h"
 
 #include "manager/rules/service_spec.h"
@@ -493,11 +494,24 @@ static void requests_travel(void **state)
 	table_free(&service_spec_table, r.service);
 }
 
+static void a_duration_in_days_needs_versions_that_can_read_it(void **state)
+{
+	for (int days = 0; days < 2; days++) {
+		CLEANUP(strmap_done) struct strmap labels = {0};
+		struct feature_use use = {0};
+
+		strmap_set(&labels, IMAGE_FOLLOW_AGE_LABEL, days ? "3d" : "72h");
+		feature_use_add_labels(&use, &labels, LABEL_SCOPE_SERVICE);
+		assert_int_equal(use.level >= FEATURE_DATA_DEFAULTS, days);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_service_is_stored_with_its_template),
 		TEST(scaling_keeps_the_template),
+		TEST(a_duration_in_days_needs_versions_that_can_read_it),
 		TEST(a_rollback_swaps_the_specifications),
 		TEST(an_update_resumes_what_has_paused),
 		TEST(update_configurations_are_checked),
