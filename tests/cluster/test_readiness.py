@@ -173,7 +173,7 @@ def test_unready_tasks_resolve_only_with_the_label(swarm, client):
     for task in tasks:
         wait_resolves(client, f"web.{task['Slot']}", [task])
         wait_resolves(client, task["ID"], [task])  # its hostname
-    assert not resolve(client, "web")
+    assert len(resolve(client, "web") - set(map(task_address, tasks))) == len(resolve(client, "web")) == 1
     ready_file(tasks[0]).touch()
     wait_served(swarm, client, tasks[:1])
     shoal(swarm, "update", "-d", "--dns-unready=false", "web")

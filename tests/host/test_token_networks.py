@@ -100,12 +100,17 @@ def test_a_stacks_own_names_win_over_a_shared_network(d):
     def resolves(name):
         return d.run("exec", container_of(d, "wiki_web"), "nslookup", "-type=a", name).stdout
 
+    def addresses(name):
+        return re.findall(r"^Address: ([\d.]+)$", resolves(name), re.M)
+
     def check(expected):
         for name in "blog_db", "db.proxy":
             wait_for(f"{name} answers", lambda name=name: fetch(d, "wiki_web", name) == "blog_db")
-        for name in "db", "tasks.db":
-            wait_for(f"{name} is the wiki's", lambda name=name: fetch(d, "wiki_web", name) == expected if expected
-                     else "Name:" not in resolves(name), show=lambda name=name: resolves(name))
+        for name, own in ("db", "wiki_db"), ("tasks.db", "tasks.wiki_db"):
+            wait_for(f"{name} is the wiki's", lambda name=name, own=own: fetch(d, "wiki_web", name) == expected
+                     if expected else addresses(name) == addresses(own), show=lambda name=name: resolves(name))
+        if not expected:
+            wait_for("no task", lambda: not addresses("tasks.db"))
 
     check("wiki_db")
     d.stop()
@@ -143,13 +148,14 @@ def test_a_stacks_own_names_win_in_a_network_that_it_shares(d, home, mode):
 
     wait_for("the guests have the name while the stack lacks it", lambda: len(addresses("db")) == 2)
     create(d.local, f"{stack}_db", [{"Target": networks[home], "Aliases": ["db"]}], EndpointSpec={"Mode": mode})
-    for prefix in "", "tasks.":
+    for prefix in "tasks.", "":
         own = wait_for("its address", lambda prefix=prefix: addresses(f"{prefix}{stack}_db"))
         assert addresses(f"{prefix}db") == own
     assert fetch(d, f"{stack}_web", f"{guest}_db") == f"{guest}_db"
 
     d.docker("service", "scale", "-d", f"{stack}_db=0")
-    wait_for("no addresses", lambda: not addresses("db") and not addresses("tasks.db"))
+    wait_for("no task", lambda: addresses("db") == addresses(f"{stack}_db") and not addresses("tasks.db"))
+    assert len(addresses("db")) == (mode == "vip")
     d.docker("service", "update", "-d", f"--label-add={LABEL}=other", "--replicas=1", f"{stack}_db")
     wait_for("the guests have the name again", lambda: len(addresses("db")) >= 2)
     d.docker("rm", "-f", alone)
@@ -176,7 +182,7 @@ def test_a_stacks_own_names_win_in_a_network_outside_all_stacks(d, mode):
         response = d.local("POST", "/networks/trace?" + "&".join(["target=db:80", *flags]))
         return str(response.body)
 
-    for prefix in "", "tasks.":
+    for prefix in "tasks.", "":
         own, other = (wait_for("its address", lambda name=f"{prefix}{stack}_db": addresses(name))
                       for stack in (staging, prod))
         assert addresses(f"{prefix}db") == own
@@ -188,7 +194,8 @@ def test_a_stacks_own_names_win_in_a_network_outside_all_stacks(d, mode):
     assert "several services have that alias" in trace()
 
     d.docker("service", "scale", "-d", f"{staging}_db=0")
-    wait_for("no addresses", lambda: not addresses("db") and not addresses("tasks.db"))
+    wait_for("no task", lambda: addresses("db") == addresses(f"{staging}_db") and not addresses("tasks.db"))
+    assert len(addresses("db")) == (mode == "vip")
     assert prod not in lookup("_http._tcp.db", "srv")
     assert f"Service {staging}_db" in trace(f"from={staging}_web")
     d.docker("service", "rm", f"{staging}_db")

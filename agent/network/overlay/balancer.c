@@ -83,6 +83,7 @@ struct balanced *balancer_find(const struct balancer *b, const char *service)
 static void liveness_set(const struct balancer *b, struct balanced *s)
 {
 	s->holder.live = s->running && !b->failure.code;
+	s->holder.reserved = s->holder.ips.n && !b->failure.code;
 	s->holder.early = !s->served;
 }
 

@@ -175,6 +175,7 @@ struct dns_config names_settings(const struct networks *nets, const struct conta
 struct name_scope {
 	bool own_networks; /* it searches the networks of the client's stack, or else the others */
 	const char *stack; /* if not NULL, it finds only the names that this stack holds */
+	bool reserved;     /* it finds the virtual IPs of services without a ready task */
 };
 
 static bool holder_is_in(const struct name_holder *h, const char *stack)
@@ -242,6 +243,22 @@ static enum dns_outcome names_answer(struct name_match m, struct dns_records *re
 			continue;
 		outcome = DNS_FOUND;
 		LIST_EACH (ip, &(*h)->ips)
+			dns_records_add(ret, ip);
+	}
+	return outcome;
+}
+
+static enum dns_outcome names_answer_reserved(struct name_match m, struct dns_records *ret)
+{
+	enum dns_outcome outcome = DNS_NO_NAME;
+
+	for (size_t i = 0; m.entry && i < m.entry->holders.n; i++) {
+		const struct name_holder *h = m.entry->holders.v[i];
+
+		if (!h->reserved || !holder_is_in(h, m.stack))
+			continue;
+		outcome = DNS_FOUND;
+		LIST_EACH (ip, &h->ips)
 			dns_records_add(ret, ip);
 	}
 	return outcome;
@@ -367,6 +384,8 @@ static enum dns_outcome names_search(const struct net_sandbox *sandbox,
 			continue;
 		if (type == DNS_PTR) {
 			here = pointer(net, ip, ret);
+		} else if (scope->reserved) {
+			here = names_answer_reserved(names_match(net, name, scope), ret);
 		} else {
 			here = names_answer(names_match(net, name, scope), ret);
 			if (here == DNS_UNKNOWN && type == DNS_SRV)
@@ -405,8 +424,10 @@ static enum dns_outcome names_linked(const struct net_sandbox *sandbox, const ch
 	LIST_EACH (ep, &sandbox->eps) {
 		auto_free char *key = xasprintf("%s/%s", (*ep)->net->pub.id, alias);
 		const char *name = strmap_get(&sandbox->links, key);
+		const struct name_match m =
+			name ? names_match((*ep)->net, name, &all) : (struct name_match){0};
 
-		if (name && names_answer(names_match((*ep)->net, name, &all), ret) == DNS_FOUND)
+		if (names_answer(m, ret) == DNS_FOUND || names_answer_reserved(m, ret) == DNS_FOUND)
 			return DNS_FOUND;
 	}
 	return DNS_UNKNOWN;
@@ -416,13 +437,18 @@ static enum dns_outcome names_linked(const struct net_sandbox *sandbox, const ch
  * A task finds the names of its own stack's services first, and then the other names in its stack's
  * networks. The first scope that knows a name decides, even while the name has no addresses.
  * Another stack could otherwise receive the connections whenever a service restarts.
+ *
+ * A service without a ready task keeps its virtual IP, because clients such as nginx resolve a name
+ * once at their start, and exit if that fails. Other holders of the name come first.
  */
 enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const struct net_ip *ip,
 			      struct dns_records *ret)
 {
 	const struct net_sandbox *sandbox = arg;
-	const struct name_scope scopes[] = {
-		{true, sandbox->stack}, {false, sandbox->stack}, {true, NULL}, {false, NULL}};
+	struct name_scope scopes[] = {{.own_networks = true, .stack = sandbox->stack},
+				      {.stack = sandbox->stack},
+				      {.own_networks = true},
+				      {0}};
 	bool owned_first = str_is_set(sandbox->stack) && type != DNS_PTR;
 
 	if (type != DNS_PTR && *name == ADDRESS_SIGN)
@@ -432,6 +458,9 @@ enum dns_outcome names_lookup(void *arg, const char *name, uint16_t type, const 
 	for (size_t i = owned_first ? 0 : 2; i < ARRAY_LEN(scopes); i++) {
 		enum dns_outcome outcome = names_search(sandbox, &scopes[i], name, type, ip, ret);
 
+		scopes[i].reserved = outcome == DNS_NO_NAME && type != DNS_PTR;
+		if (scopes[i].reserved)
+			outcome = names_search(sandbox, &scopes[i], name, type, ip, ret);
 		if (outcome != DNS_UNKNOWN ||
 		    (type != DNS_PTR && scope_has_service(sandbox, &scopes[i], name, type)))
 			return outcome;

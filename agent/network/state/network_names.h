@@ -22,12 +22,13 @@ struct name_holder {
 	LIST_OF(struct net_ip) ips;
 	struct strs names; /* lowercase; they resolve to `ips` */
 	LIST_OF(struct name_port) ports;
-	char *stack;  /* the stack of its service, or NULL */
-	char *ptr;    /* the name for reverse lookups of `ips` */
-	bool live;    /* if false, its names are known but do not resolve */
-	bool early;   /* not programmed into the kernel yet, so its names do not resolve */
-	bool unready; /* it is live, but never stands in for its service's virtual IP */
-	bool canary;  /* see struct session_peer */
+	char *stack;   /* the stack of its service, or NULL */
+	char *ptr;     /* the name for reverse lookups of `ips` */
+	bool live;     /* if false, its names are known but do not resolve */
+	bool early;    /* not programmed into the kernel yet, so its names do not resolve */
+	bool reserved; /* a virtual IP, which its names resolve to if nothing else answers */
+	bool unready;  /* it is live, but never stands in for its service's virtual IP */
+	bool canary;   /* see struct session_peer */
 	uint32_t canary_weight;
 	/*
 	 * The service's virtual IP, which takes precedence for the names that both have. May be

@@ -287,7 +287,7 @@ static enum dns_outcome web_now(struct pair *p)
 			    &found);
 }
 
-static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **state)
+static void a_name_leads_to_a_virtual_address_before_a_task_serves_it(void **state)
 {
 	struct pair p = pair_new("early", false);
 	struct session_peers m = {.network = xstrdup(NET), .from = 10, .version = 11};
@@ -302,7 +302,7 @@ static void a_name_leads_to_a_virtual_address_once_the_kernel_has_it(void **stat
 		task->service_id = xstrdup("service");
 	pair_start(&p);
 	assert_int_equal(engine_overlay_peers(p.e[0], &m), 0);
-	assert_int_equal(web_now(&p), DNS_NO_NAME);
+	assert_int_equal(web_now(&p), DNS_FOUND);
 	applied_wait(p.e[0], 11);
 	assert_answer(&p.sandbox[0], "web", DNS_A, "10.0.9.100");
 	/* The name keeps resolving after another delta and after a restart. */
@@ -563,7 +563,7 @@ int main(void)
 		TEST(what_does_not_fit_is_stale),
 		TEST(a_whole_table_comes_in_parts),
 		TEST(names_and_places_follow_differences),
-		TEST(a_name_leads_to_a_virtual_address_once_the_kernel_has_it),
+		TEST(a_name_leads_to_a_virtual_address_before_a_task_serves_it),
 		TEST(a_restart_keeps_the_last_known_good),
 		TEST(an_older_table_waits_for_the_changes_that_follow),
 		TEST(a_crash_loses_no_names),
