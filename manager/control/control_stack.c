@@ -122,6 +122,7 @@ static void stack_content_apply(struct stack_change *x)
 		stack_dropped_services_remove(x);
 	stack_resources_apply(x);
 	stack_services_apply(x);
+	stack_addresses_check(x);
 	stack_renames_check(x);
 	stack_expiry_check(x);
 	stack_repetition_check(x);

@@ -74,6 +74,8 @@ void stack_placeholder_stage(struct stack_change *x, enum object_kind kind, cons
 
 /* Checks the external networks, and applies the networks, secrets and configs of x->content. */
 void stack_resources_apply(struct stack_change *x);
+/* Refuses a deployment whose staged services need more addresses than the stack's networks have. */
+void stack_addresses_check(struct stack_change *x);
 
 /* Removes all members of the stack, and its record. */
 void stack_members_remove(struct stack_change *x);

@@ -1,9 +1,15 @@
 /*
  * Creates and updates a stack's networks, secrets and configs. See control_stack_impl.h.
  */
+#include <inttypes.h>
+#include <sys/socket.h>
+
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/access.h"
 #include "manager/control/control_stack_impl.h"
+#include "manager/rules/network_demand.h"
+#include "model/allocation/ipam.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "model/wire/spec_diff.h"
@@ -143,4 +149,47 @@ void stack_resources_apply(struct stack_change *x)
 		stack_secret_apply(x, KIND_SECRET, spec);
 	LIST_EACH (spec, &x->content->configs)
 		stack_secret_apply(x, KIND_CONFIG, spec);
+}
+
+/* Returns how many IPv4 addresses the network can give out, or UINT64_MAX if that is still open. */
+static uint64_t network_capacity(const struct network *net)
+{
+	const struct ipam *ipam = net->vni ? &net->ipam : &net->spec.ipam;
+	uint64_t capacity = 0;
+
+	if (!str_same(net->spec.driver, "overlay") || !network_spec_has_family(&net->spec, AF_INET))
+		return UINT64_MAX;
+	LIST_EACH (config, &ipam->config) {
+		struct addr_pool *pool;
+
+		if (ipam_pool_family(config, &net->spec) != AF_INET)
+			continue;
+		if (addr_pool_of(&pool, config, NULL, NULL) < 0)
+			return UINT64_MAX;
+		capacity += addr_pool_status(pool).available;
+		addr_pool_free(pool);
+	}
+	return capacity ? capacity : UINT64_MAX;
+}
+
+void stack_addresses_check(struct stack_change *x)
+{
+	const struct network *net;
+	struct store_search w;
+
+	stack_members_start(&w, x->view, KIND_NETWORK, x->request->name);
+	while (!x->target && (net = stack_members_next(&w, x->request->name))) {
+		const uint64_t needed = network_demand_count(x->view, net).least;
+		const uint64_t capacity = network_capacity(net);
+
+		if (needed > capacity)
+			stack_note_add(x, KIND_NETWORK, net->spec.name, NULL, -EINVAL,
+				       "network %s has %" PRIu64
+				       " addresses, but the stack needs %" PRIu64
+				       " for its tasks and virtual IPs: %s",
+				       net->spec.name, capacity, needed,
+				       net->vni ? "run fewer, or give the network a new name, so "
+						  "that a larger one is created"
+						: "run fewer, or give it a larger subnet");
+	}
 }

@@ -8,7 +8,11 @@
 
 #include "base/mem.h"
 #include "manager/controller/allocator/allocator.h"
+#include "manager/rules/network_demand.h"
 #include "model/allocation/default_pools.h"
+
+#define SUBNET_GROWN_LEN 16 /* of the largest subnet that a stack gets without asking */
+#define SUBNET_RESERVED 3   /* addresses: the network's, the gateway's and the broadcast address */
 
 struct alloc_network *alloc_network_find(const struct controller_allocator *c, const char *id)
 {
@@ -384,6 +388,28 @@ static int alloc_network_subnet_check(const struct controller_allocator *c,
 	return 0;
 }
 
+/*
+ * Chooses a subnet of more than the default size if the network's stack needs that, with half as
+ * many addresses again for updates and growth. Returns false if it needs none, or none is free.
+ */
+static bool subnet_choose_larger(struct controller_allocator *c, const struct store *s,
+				 const struct network *net, struct net_prefix *ret)
+{
+	const uint64_t needed = network_demand_count(s, net).expected;
+	struct default_pools pools;
+	int len;
+
+	default_pools_of(store_cluster(s), AF_INET, &pools);
+	len = pools.len;
+	while (len > SUBNET_GROWN_LEN &&
+	       (UINT64_C(1) << (32 - len)) < needed + needed / 2 + SUBNET_RESERVED)
+		len--;
+	for (; len < pools.len; len++)
+		if (alloc_network_subnet_choose(c, s, false, AF_INET, len, ret, NULL) == 0)
+			return true;
+	return false;
+}
+
 /* Fills in a pool's subnet and gateway. */
 static int pool_fill(struct controller_allocator *c, const struct store *s,
 		     const struct network *net, uint8_t family, struct ipam_pool *config,
@@ -396,7 +422,11 @@ static int pool_fill(struct controller_allocator *c, const struct store *s,
 	if (str_is_set(config->subnet) && len < 0) {
 		rc = alloc_network_subnet_check(c, config, &subnet, e);
 	} else {
-		rc = alloc_network_subnet_choose(c, s, net->spec.ingress, family, len, &subnet, e);
+		rc = len < 0 && family == AF_INET && !net->spec.ingress &&
+				     subnet_choose_larger(c, s, net, &subnet)
+			     ? 0
+			     : alloc_network_subnet_choose(c, s, net->spec.ingress, family, len,
+							   &subnet, e);
 		if (rc == 0)
 			str_set(&config->subnet, net_prefix_format(&subnet, text));
 	}
