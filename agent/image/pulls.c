@@ -55,6 +55,7 @@ void pulls_free(struct pulls *p)
 		return;
 	fetcher_free(p->fetcher);
 	share_free(p->engine->share);
+	registry_inspections_free(p);
 	registry_free(p->registry);
 	free(p);
 }

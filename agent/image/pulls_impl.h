@@ -14,7 +14,10 @@ struct pulls {
 	struct fetcher *fetcher;
 	struct transfers works, pushes;
 	struct registry_query *queries;
+	struct inspection
+		*inspections; /* the latest results, for registry_queries.c; may be NULL */
 };
 
 /* Cancels all registry queries in progress. */
 void registry_queries_cancel(struct pulls *p);
+void registry_inspections_free(struct pulls *p);

@@ -12,6 +12,7 @@
 #include "agent/engine/job.h"
 #include "agent/image/pulls_impl.h"
 #include "base/crypt/secret_memory.h"
+#include "base/str.h"
 #include "runtime/registry/download.h"
 
 struct registry_query {
@@ -52,13 +53,66 @@ void registry_queries_cancel(struct pulls *p)
 		cancel_signal(&q->cancel);
 }
 
+/*
+ * Docker Hub counts the GET of a manifest as a pull, but not a HEAD. So the result for a reference
+ * is kept, and used again if a HEAD with the caller's credentials still reports its digest.
+ */
+#define INSPECTION_SLOTS 256 /* references whose hashes collide replace each other */
+
+struct inspection {
+	char *ref;
+	struct registry_image image;
+};
+
+static struct inspection *inspection_slot(struct pulls *p, const char *ref)
+{
+	unsigned hash;
+
+	if (!p->inspections)
+		p->inspections = xcalloc(INSPECTION_SLOTS, sizeof *p->inspections);
+	HASH_VALUE(ref, strlen(ref), hash);
+	return &p->inspections[hash % INSPECTION_SLOTS];
+}
+
+static void inspection_keep(const struct registry_query *q)
+{
+	struct inspection *slot = inspection_slot(q->pulls, q->ref);
+
+	str_set(&slot->ref, q->ref);
+	table_done(&registry_image_table, &slot->image);
+	table_copy(&registry_image_table, &slot->image, &q->image);
+}
+
+void registry_inspections_free(struct pulls *p)
+{
+	for (size_t i = 0; p->inspections && i < INSPECTION_SLOTS; i++) {
+		free(p->inspections[i].ref);
+		table_done(&registry_image_table, &p->inspections[i].image);
+	}
+	free(p->inspections);
+}
+
+/* Inspects q->ref. q->image has the earlier result, or is empty. */
+static int query_inspect(struct registry_query *q, struct err *e)
+{
+	struct registry *r = q->pulls->registry;
+	const char *known = q->image.descriptor.digest;
+
+	if (known &&
+	    registry_head(r, q->ref, &q->login, &q->cancel, &q->head, &(struct err){0}) == 0 &&
+	    strcmp(q->head.digest, known) == 0)
+		return 0;
+	table_done(&registry_image_table, &q->image);
+	q->image = (struct registry_image){0};
+	return registry_inspect(r, q->ref, &q->login, q->with_id, &q->cancel, &q->image, e);
+}
+
 static void query_run(struct job *j)
 {
 	struct registry_query *q = container_of(j, struct registry_query, job);
 	struct registry *r = q->pulls->registry;
 
-	j->status = q->ref ? registry_inspect(r, q->ref, &q->login, q->with_id, &q->cancel,
-					      &q->image, &j->err)
+	j->status = q->ref ? query_inspect(q, &j->err)
 			   : registry_check_login(r, &q->login, &q->cancel, &q->identity, &j->err);
 }
 
@@ -83,6 +137,8 @@ static void query_done(struct job *j)
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
+	if (q->inspected && !why && !q->with_id)
+		inspection_keep(q);
 	if (q->inspected)
 		q->inspected(q->arg, j->status, &q->image, why);
 	else if (q->polled)
@@ -147,7 +203,10 @@ void engine_registry_inspect(struct engine *engine, const char *ref,
 			     engine_registry_cb done, void *arg)
 {
 	struct registry_query *q = query_new(engine, login, arg);
+	const struct inspection *slot = inspection_slot(engine->pulls, ref);
 
+	if (!with_id && str_same(slot->ref, ref))
+		table_copy(&registry_image_table, &q->image, &slot->image);
 	q->inspected = done;
 	q->with_id = with_id;
 	q->ref = xstrdup(ref);

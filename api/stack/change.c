@@ -36,6 +36,7 @@ void stack_change_done(struct stack_change *c)
 	logins_wipe(c);
 	table_done(&stack_images_table, &c->images);
 	strs_done(&c->resolving);
+	strmap_done(&c->keeping);
 	strs_done(&c->lookups);
 	table_done(&stack_request_table, &c->request);
 	table_done(&stack_result_table, &c->result);

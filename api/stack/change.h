@@ -77,6 +77,8 @@ struct stack_change {
 	enum stack_resolve resolve;
 	struct stack_images images;
 	struct strs resolving; /* the services whose images are looked up */
+	struct strmap keeping; /* by image, one that would keep its digest if the lookup fails */
+	struct err unchecked;  /* the refusal after such a failure */
 	struct strs lookups;   /* those images, each once */
 	size_t lookups_started, lookups_running;
 	bool cancelled; /* no further lookup starts */

@@ -17,6 +17,7 @@
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "manager/manager_follow.h"
+#include "model/service/stack_image.h"
 #include "model/value/image_ref.h"
 
 static const struct field stack_platforms_fields[] = {
@@ -168,7 +169,11 @@ static void lookup_warn(const struct lookup *l, const struct err *e)
 	auto_free char *text =
 		xasprintf("cannot pin %s to a digest, so the swarm will resolve the tag itself: %s",
 			  l->image, why);
+	const char *keeper = strmap_get(&c->keeping, l->image);
 
+	if (keeper)
+		(void)err_set(&c->unchecked, -EHOSTUNREACH, STACK_IMAGE_UNCHECKED, l->image, keeper,
+			      "resolve-image=changed", why);
 	if (c->observer.arg && !c->cancelled)
 		c->observer.failed(c->observer.arg, l->image, e->code, why);
 	LIST_EACH (spec, &c->request.content.services)
@@ -270,6 +275,8 @@ static void lookups_advance(struct stack_change *c)
 		return;
 	if (gone)
 		c->resolved(c, &(struct err){-ECANCELED, "the client disconnected"});
+	else if (c->unchecked.code)
+		c->resolved(c, &c->unchecked);
 	else
 		services_complete(c);
 }
@@ -303,6 +310,8 @@ void stack_images_resolve(struct stack_change *c, const struct store *store)
 		    (c->resolve == STACK_RESOLVE_CHANGED && old && strcmp(old, image) == 0))
 			continue;
 		strs_add(&c->resolving, spec->name);
+		if (c->r && stored && stack_image_keeps_digest(stored, image))
+			strmap_set(&c->keeping, image, spec->name);
 		if (!strs_has(&c->lookups, image))
 			strs_add(&c->lookups, image);
 	}

@@ -96,37 +96,47 @@ static void pin_take(struct task_spec *task, const struct image_name *name, cons
 	}
 }
 
-static void pin_request(struct cli *c, struct task_spec *task, const struct image_name *name)
+static int pin_request(struct cli *c, struct task_spec *task, const struct image_name *name,
+		       struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	json_t *found = NULL;
+	int rc;
+
+	path_add(&path, "/distribution/%/json", task->container->image);
+	credentials_attach(c, task->container->image);
+	rc = call_json(c, buf_text(&path), 0, &found, e);
+	if (rc == 0)
+		pin_take(task, name, found);
+	json_decref(found);
+	return name->digest ? 0 : rc;
+}
+
+int service_image_pin_strictly(struct cli *c, struct task_spec *task, struct err *e)
 {
 	const char *image = task->container->image;
-	auto_buf path = CALL_PATH;
-	struct err e = ERR_INIT;
-	json_t *found = NULL;
+	struct image_name name;
+	int rc = 0;
 
-	path_add(&path, "/distribution/%/json", image);
-	credentials_attach(c, image);
-	if (call_json(c, buf_text(&path), 0, &found, &e) == 0)
-		pin_take(task, name, found);
-	else if (!name->digest)
-		(void)fprintf(c->err,
-			      "warning: cannot pin %s to a digest, so the swarm will resolve the "
-			      "tag itself: %s\n",
-			      image, err_text(&e));
-	json_decref(found);
+	platforms_clear(task);
+	if (!str_is_set(image) || strncmp(image, "sha256:", strlen("sha256:")) == 0)
+		return 0;
+	image_name_read(image, &name);
+	if (is_for_registry(c, image, &name))
+		rc = pin_request(c, task, &name, e);
+	image_name_done(&name);
+	return rc;
 }
 
 void service_image_pin(struct cli *c, struct task_spec *task)
 {
-	const char *image = task->container->image;
-	struct image_name name;
+	struct err e = ERR_INIT;
 
-	platforms_clear(task);
-	if (!str_is_set(image) || strncmp(image, "sha256:", strlen("sha256:")) == 0)
-		return;
-	image_name_read(image, &name);
-	if (is_for_registry(c, image, &name))
-		pin_request(c, task, &name);
-	image_name_done(&name);
+	if (service_image_pin_strictly(c, task, &e) < 0)
+		(void)fprintf(c->err,
+			      "warning: cannot pin %s to a digest, so the swarm will resolve the "
+			      "tag itself: %s\n",
+			      task->container->image, err_text(&e));
 }
 
 int service_image_find(struct cli *c, const char *image, struct err *e)

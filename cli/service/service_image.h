@@ -15,6 +15,8 @@
  * and keeps the tag.
  */
 void service_image_pin(struct cli *c, struct task_spec *task);
+/* Pins like service_image_pin(), but returns the error of a lookup instead of printing it. */
+int service_image_pin_strictly(struct cli *c, struct task_spec *task, struct err *e);
 /* Copies the image and its platforms from another task spec. */
 void service_image_copy(struct task_spec *task, const struct task_spec *from);
 /* Checks that the daemon's host or the registry has the image. Returns the registry's error. */

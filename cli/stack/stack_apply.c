@@ -8,12 +8,14 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/message.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
+#include "model/service/stack_image.h"
 #include "model/service/volume_mark.h"
 #include "model/value/labels.h"
 #include "model/wire/plan.h"
@@ -308,6 +310,8 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 {
 	struct list_service_view all = {0};
 	bool always = !when || strcmp(when, "always") == 0;
+	struct err why = ERR_INIT;
+	int rc = 0;
 
 	if (!always && strcmp(when, "never") == 0)
 		return 0;
@@ -315,19 +319,23 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 		return err_set(e, -EINVAL,
 			       "--resolve-image must be always, changed or never, not \"%s\"",
 			       when);
-	if (!always && stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
+	if (stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
 		return e->code;
 	LIST_EACH (spec, &s->services) {
 		const struct service_view *was = stack_listed_service(&all, spec->name);
 		const char *image = was ? strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL) : NULL;
 
-		if (stack_builds_image(s, spec->task.container->image))
+		if (rc < 0 || stack_builds_image(s, spec->task.container->image) ||
+		    (!always && str_same(image, spec->task.container->image)))
 			continue;
-		if (!image || strcmp(image, spec->task.container->image) != 0)
+		if (!was || !stack_image_keeps_digest(&was->s.spec, spec->task.container->image))
 			service_image_pin(c, &spec->task);
+		else if (service_image_pin_strictly(c, &spec->task, &why) < 0)
+			rc = err_set(e, -EIO, STACK_IMAGE_UNCHECKED, image, spec->name,
+				     "--resolve-image=changed", err_text(&why));
 	}
 	table_done(&list_service_view_table, &all);
-	return 0;
+	return rc;
 }
 
 /* Updates a service with rerun=false, so that a redeploy does not run an unchanged job again. */

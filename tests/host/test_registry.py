@@ -369,7 +369,8 @@ def test_a_tag_of_a_service_becomes_a_digest(swarm, tmp_path):
     for when in ("never", "changed"):
         swarm.shoal(*deploy, "--resolve-image", when)
     wild.rules = [lambda request, *_: request.answer(403) or True]
-    assert f"cannot pin {name} to a digest" in swarm.shoal(*deploy).stderr
+    refused = swarm.shoal(*deploy, check=False)
+    assert refused.returncode == 1 and "service s_a would keep its old one" in refused.stderr
     assert swarm.docker(*template) == before
     wild.forget()
     swarm.shoal("service", "update", "-d", "--image", name, "ours")

@@ -232,6 +232,24 @@ def test_images_are_pinned_with_the_credentials_of_their_own_registry(host, stac
 
 
 @pytest.mark.slow
+def test_a_rate_limit_spares_an_unchanged_tag_and_fails_a_moved_one(host, stack):
+    registry = FakeRegistry(host, 5004)
+    text = json.dumps({"services": {"a": {"image": f"{registry.name}/x:1", "deploy": {"replicas": 0}}}})
+    registry.image("1")
+    stack.put(text, 201, resolve="always")
+    pinned = stack.task("a")
+    registry.rules.append(lambda request, *_: request.command == "GET" and (request.answer(429) or True))
+    assert not stack.put(text, resolve="always")["Warnings"]
+    moved = registry.image("1", layers=[2000])["digest"]
+    assert f"service {stack.name}_a would keep its old one" in stack.put(text, 503, resolve="always")["message"]
+    stack.put(text, resolve="changed")
+    assert stack.task("a") == pinned
+    registry.forget()
+    stack.put(text, resolve="always")
+    assert stack.task("a")["ContainerSpec"]["Image"].endswith(moved)
+
+
+@pytest.mark.slow
 def test_image_lookups_are_limited_and_need_the_grant(host, stack):
     def tags():
         return {name for _, kind, name, _ in registry.asked if kind == "manifests"}
