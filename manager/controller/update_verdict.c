@@ -17,13 +17,14 @@
 #include "model/service/depends.h"
 #include "model/service/task_error.h"
 #include "model/value/labels.h"
+#include "model/wire/frontend.h"
 
 /* Progress is stored at most this often per deadline, which can therefore expire that much late. */
 #define PROGRESS_WRITES 10
 /* A new service is not tracked at first, to keep its creation fast. */
 #define CREATION_NS (5 * NS_PER_SEC)
-/* Attempts after which a command that cannot be executed fails a deployment. */
-#define COMMAND_ATTEMPTS 3
+/* Attempts after which a command or mount that cannot work fails a deployment. */
+#define START_ATTEMPTS 3
 
 /* ---- Tracking ---- */
 
@@ -328,25 +329,48 @@ static void progress_check(struct update_step *s, uint64_t ready, uint64_t desir
 		progress_expire(s, deadline);
 }
 
+/* Returns whether no other node could run the task, so that its successor meets the same host. */
+static bool task_has_no_other_node(const struct update_step *s, const struct task *t)
+{
+	return t->global || store_count(s->step->store, KIND_NODE) == 1;
+}
+
 /*
- * Fails a deployment without an update if waiting cannot help, because the image cannot execute its
- * command. A mount may get the program later, and a program that exits may work on its next start.
+ * Returns why further attempts would end like the task, or NULL if they may not. A mount may get a
+ * missing program later, and a program that exits may work on its next start.
  */
-static bool command_check(struct update_step *s, uint64_t ready)
+static const char *permanent_cause(const struct update_step *s, const struct task *t)
 {
 	const struct container_spec *c = s->svc->spec.task.container;
-	const struct task *t;
-	auto_free char *cause = NULL;
+	const char *reason = task_reason(t);
 
-	if (ready || !c || c->mounts.n)
-		return false;
-	t = verdict_culprit(s, &s->u->readiness.lagging);
-	if (!t || t->restarts + 1 < COMMAND_ATTEMPTS || strcmp(task_reason(t), REASON_COMMAND) != 0)
+	if (task_lacks_route_port(t))
+		return frontend_task_route(s->svc, t) == TASK_ROUTE_EXPOSED_PORT
+			       ? "the proxy cannot reach a task"
+			       : NULL;
+	if (!c || t->restarts + 1 < START_ATTEMPTS)
+		return NULL;
+	if (strcmp(reason, REASON_COMMAND) == 0 && !c->mounts.n)
+		return "its command cannot be executed";
+	if (strcmp(reason, REASON_MOUNT) == 0 && task_has_no_other_node(s, t))
+		return "a mount is missing or invalid";
+	return NULL;
+}
+
+/* Fails a deployment without an update or a ready task, and returns true, if waiting cannot help.
+ */
+static bool permanent_failure_check(struct update_step *s, uint64_t ready)
+{
+	const struct task *t = ready ? NULL : verdict_culprit(s, &s->u->readiness.lagging);
+	const char *cause = t ? permanent_cause(s, t) : NULL;
+	auto_free char *message = NULL;
+
+	if (!cause)
 		return false;
 	s->failed = t;
 	s->reason = DEPLOYMENT_REASON_TASK_FAILED;
-	cause = xasprintf("its command cannot be executed: %s", str_or_empty(t->status.err));
-	verdict_fail(s, cause);
+	message = xasprintf("%s: %s", cause, str_or_empty(t->status.err));
+	verdict_fail(s, message);
 	return true;
 }
 
@@ -401,7 +425,7 @@ void verdict_advance(struct update_step *s)
 		return;
 	}
 	if (!over || !r->lost.head) {
-		if (!over || !command_check(s, ready))
+		if (!over || !permanent_failure_check(s, ready))
 			progress_check(s, ready, desired);
 		return;
 	}

@@ -21,6 +21,7 @@
 #include "model/swarm/status_codes.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
+#include "model/wire/frontend.h"
 
 #define LOOP_FAILURES 3 /* recent failures from which tasks count as failing repeatedly */
 #define STABLE_MS 30000 /* that a restarted task must run to count as recovered */
@@ -65,6 +66,8 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 {
 	const struct service *s = v->service;
 
+	if (task_lacks_route_port(t) && frontend_task_route(s, t) != TASK_ROUTE_EXPOSED_PORT)
+		return; /* the route has got its port since */
 	v->finished = ended_later(v->finished, t);
 	if (t->status.state == TASK_COMPLETE) {
 		v->completed++;

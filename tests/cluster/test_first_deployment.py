@@ -107,3 +107,31 @@ def test_a_success_prints_the_urls_on_stderr(swarm):
     assert "api: https://api.test/" in succeeds(shoal(swarm, "service", "update", "--env-add=A=1", "api")).stderr
     assert "https://" not in succeeds(shoal(swarm, "service", "update", "-q", "--env-add=A=2", "api")).stderr
     succeeds(shoal(swarm, "proxy", "disable"))
+
+
+def test_a_missing_bind_source_fails_without_the_deadline(swarm):
+    done = deploy(swarm, "lacks", {"web": service(deploy=RETRIES, volumes=["./absent.conf:/a.conf:ro"])})
+    assert done.returncode == 1 and "a mount is missing or invalid" in done.stderr and "absent.conf" in done.stderr
+
+
+def test_a_route_without_a_port_fails_at_once_and_is_forgotten_once_it_has_one(swarm):
+    def site(**labels):
+        labels = {"shoal.http.host": "git.test", "shoal.http.https": "off", **labels}
+        return {"web": {**service(SERVER, deploy={**RETRIES, "labels": labels}), "image": "localhost/two-ports"}}
+
+    succeeds(shoal(swarm, "create", "--name=base", IMAGE))
+    succeeds(shoal(swarm, "commit", "--change=EXPOSE 22 80 53/udp", "base", "localhost/two-ports"))
+    enable(swarm)
+    done = deploy(swarm, "git", site())
+    assert done.returncode == 1 and "ports (22, 80)" in done.stderr and "set shoal.http.port" in done.stderr
+    wait_failures(swarm, "git_web", 5)
+    succeeds(deploy(swarm, "git", site(**{"shoal.http.port": "80"})))
+    assert not swarm.get("m1", "/problems?service=git_web")["Problems"]
+
+
+def test_a_started_dependency_has_a_name_before_it_is_ready(swarm):
+    web = service(healthcheck={"test": "false", "interval": "1h"})
+    front = service(f"nslookup -type=a web. | grep -q ^Name: || exit 1; echo found; {IDLE}", depends_on=["web"])
+    succeeds(deploy(swarm, "named", {"web": web, "front": front}, "--detach"))
+    wait_for("the front end's lookup", lambda: "found" in shoal(swarm, "service", "logs", "named_front").stdout)
+    assert len(swarm.tasks("m1", "named_front", False)) == 1

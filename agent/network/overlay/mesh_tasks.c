@@ -18,6 +18,7 @@
 #include "base/limits/network/route_health.h"
 #include "base/limits/swarm/task_ports.h"
 #include "base/log.h"
+#include "base/str.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
 #include "net/bridge/sockets.h"
@@ -126,8 +127,19 @@ static const char *const fault_texts[] = {
 int engine_route_port_check(const struct container *c, struct err *e)
 {
 	enum path_fault fault = proxy_exposed_port(c, &(uint16_t){0});
+	auto_buf ports = BUF_INIT(SIZE_MAX);
+	unsigned n = 0;
 
-	return fault ? err_set(e, -EINVAL, "%s", fault_texts[fault]) : 0;
+	if (fault != PATH_SEVERAL_PORTS)
+		return fault ? err_set(e, -EINVAL, "%s", fault_texts[fault]) : 0;
+	STRS_EACH (key, &c->config.exposed_ports)
+		if (str_has_suffix(key, "/tcp") && ++n <= PORTS_SHOWN)
+			(void)buf_addf(&ports, "%s%.*s", n > 1 ? ", " : "", (int)strcspn(key, "/"),
+				       key);
+	return err_set(
+		e, -EINVAL,
+		"the task exposes several TCP ports (%s%s), and the route names none: " SET_PORT,
+		buf_text(&ports), n > PORTS_SHOWN ? " and others" : "");
 }
 
 /* Returns a text such as "ports 80, 81" for `found` and `port`. The caller frees it. */
