@@ -85,19 +85,20 @@ static bool cut_stream_query(struct proxy *p, const char *line)
 bool proxy_cut_step(struct proxy *p, const char *command)
 {
 	struct proxy_cut *c = &p->cut;
-	auto_free char *key = NULL, *wanted = NULL;
-	char *server;
+	auto_free char *wanted = NULL;
+	const char *server;
+	int n;
 
 	if (strncmp(command, PROXY_END_SESSIONS, strlen(PROXY_END_SESSIONS)) != 0)
 		return false;
 	if (!c->listing)
 		return proxy_command_send(p, PROXY_ADMIN_SOCKET, "show sess\n", cut_on_listing) == 0;
 	command += strlen(PROXY_END_SESSIONS);
-	server = key = xstrndup(command, strcspn(command, "\n"));
-	(void)strsep(&server, "/");
-	wanted = xasprintf(" be=%s srv=%s ", key, str_or_empty(server));
+	server = command + strcspn(command, "/") + 1;
+	n = (int)strcspn(server, "\n");
+	wanted = xasprintf(" be=%.*s srv=%.*s ", (int)(server - command) - 1, command, n, server);
 	free(c->server);
-	c->server = xasprintf(" server=%s ", str_or_empty(server));
+	c->server = xasprintf(" server=%.*s ", n, server);
 	for (const char *at; (at = strstr(c->listing + c->searched, wanted));) {
 		const char *before = memrchr(c->listing, '\n', (size_t)(at - c->listing));
 

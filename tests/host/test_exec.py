@@ -242,7 +242,7 @@ def test_input_arrives_if_the_client_leaves_while_neither_side_reads(daemon, box
     script = "yes & until [ -e /tmp/read ]; do sleep 0.1; done; wc -c >/tmp/size; kill $!"
     ident, sent = create(daemon, box, ["sh", "-c", script], stdin=True), 0
     with daemon.hijack(f"/exec/{ident}/start", {})[0] as stream:
-        stream.settimeout(2)
+        stream.settimeout(2)  # timing: a send that blocks shows that the buffers are full
         with contextlib.suppress(TimeoutError):
             while True:
                 sent += stream.send(bytes(4096))
