@@ -29,7 +29,7 @@ services:
     mem_limit: 64Mi
     cpus: 0.5
     pids_limit: 100
-    ulimits: {nofile: {soft: 1000, hard: 2000}}
+    ulimits: {nofile: 2000, core: {soft: 1000, hard: 2000}}  # runc sometimes raises the soft limit of nofile
     expose: [80]
   db:
     image: db
