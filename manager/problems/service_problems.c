@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
+#include "manager/rules/service_targets.h"
 #include "manager/rules/stack_state.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"

@@ -4,8 +4,10 @@
 #include "manager/rules/service_targets.h"
 
 #include "base/limits/network/balancer.h"
+#include "base/str.h"
 #include "manager/rules/service_spec.h"
 #include "model/allocation/port_index.h"
+#include "model/problem/reason.h"
 #include "model/proxy/route_change.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/frontend.h"
@@ -156,4 +158,9 @@ void service_targets_change(struct service *s, const struct store *view)
 		if (now)
 			p->target = now->target;
 	}
+}
+
+bool task_lacks_route_port(const struct task *t)
+{
+	return t->status.state == TASK_REJECTED && str_same(t->status.reason, REASON_UNREACHABLE);
 }

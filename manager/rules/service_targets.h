@@ -24,3 +24,5 @@ bool service_route_can_roll_back(const struct service *s);
 bool service_is_paused(const struct service *s);
 /* Updates s->kept and the endpoint's targets. `s` has a new spec that is not in `view` yet. */
 void service_targets_change(struct service *s, const struct store *view);
+/* Returns whether the task was rejected because neither its route nor its image names one port. */
+bool task_lacks_route_port(const struct task *t);

@@ -6,7 +6,8 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "model/compose/stack.h"
+
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
 
 bool stack_image_keeps_digest(const struct service_spec *old, const char *image)
 {

@@ -9,9 +9,7 @@
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
 #include "base/mem.h"
-#include "base/str.h"
 #include "base/strset.h"
-#include "model/problem/reason.h"
 #include "model/proxy/route_change.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/deployment.h"
@@ -330,9 +328,4 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 	if (t->status.state == TASK_RUNNING)
 		return t->status.unready ? TASK_UNREADY : "canary with weight 0";
 	return task_wait_message(wait ? wait : TASK_WAIT_HEALTH);
-}
-
-bool task_lacks_route_port(const struct task *t)
-{
-	return t->status.state == TASK_REJECTED && str_same(t->status.reason, REASON_UNREACHABLE);
 }

@@ -24,8 +24,6 @@ bool frontend_routes_changed(const struct service *old, const struct service *cu
  * being deployed must: the last good one may have other clients, and has to start in any case.
  */
 enum task_route frontend_task_route(const struct service *s, const struct task *t);
-/* Returns whether the task was rejected because neither its route nor its image names one port. */
-bool task_lacks_route_port(const struct task *t);
 /*
  * Returns the service's frontend in a network or in SESSION_MESH, or NULL if it has none there.
  * `proxy` says whether the HTTP proxy is enabled, and `publish_on` is the swarm's default for that
