@@ -12,6 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
+#include "manager/manager_stack.h"
 #include "model/service/blame.h"
 #include "model/swarm/grant.h"
 #include "model/value/identity.h"
@@ -158,6 +159,7 @@ void service_history_ready(struct api_req *r, struct manager *m)
 		view = LIST_ADD(&request->list.versions);
 		version_view_fill(store, v, version_visible(r, store, s, n - 1), view);
 		view->current = i == 0;
+		view->stack_version = stack_version_number_of(store, s, &v->origin);
 		if (service_version_result(v) >= STACK_FAILED)
 			view->failure = service_version_failure(store, s, v);
 		task_failure_describe(view->failure);

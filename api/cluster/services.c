@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "api/cluster/rollback_images.h"
 #include "api/cluster/service_history.h"
 #include "api/cluster/service_status.h"
 #include "api/cluster/slots.h"
@@ -260,6 +261,7 @@ static int rollback_arg(struct api_req *r, struct control_request *ret)
 {
 	const char *text = str_or_empty(http_req_arg(r->http, "rollback"));
 
+	ret->restore_secrets = query_bool(r->query, "restore-secrets", false);
 	ret->to_good = strcmp(text, "good") == 0;
 	ret->rollback = ret->to_good || strcmp(text, "previous") == 0;
 	if (strspn(text, "0123456789") == strlen(text) && strlen(text) <= 18)
@@ -319,7 +321,7 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	return 0;
 }
 
-static void service_update(struct api_req *r)
+static void service_update_send(struct api_req *r)
 {
 	struct service_spec spec = {0};
 	struct control_request request = {0};
@@ -329,6 +331,28 @@ static void service_update(struct api_req *r)
 	else
 		api_control(r, &request, 200, updated_write);
 	table_done(&service_spec_table, &spec);
+}
+
+static void service_rollback_ready(struct api_req *r, struct manager *m)
+{
+	struct control_request request = {0};
+
+	if (api_service_update_read(r, NULL, &request) < 0)
+		api_reply_error(r, &r->err);
+	else
+		api_rollback_images_check(r, m, &request, service_update_send);
+}
+
+static void service_update(struct api_req *r)
+{
+	struct control_request request = {0};
+
+	if (rollback_arg(r, &request) < 0)
+		api_reply_error(r, &r->err);
+	else if (request.rollback || request.to_version)
+		api_manager_read(r, service_rollback_ready);
+	else
+		service_update_send(r);
 }
 
 static void service_remove(struct api_req *r)

@@ -8,6 +8,7 @@
 
 #include "agent/engine/engine.h"
 #include "api/call.h"
+#include "api/cluster/rollback_images.h"
 #include "api/error.h"
 #include "api/extension.h"
 #include "api/stack/ship.h"
@@ -210,7 +211,6 @@ static void change_plan(struct stack_change *c, struct manager *m,
 			const struct control_request *request)
 {
 	const struct store *store = manager_store(m);
-	const struct stack_record *record = store_stack(store, c->request.name);
 	struct api_req *r = c->r;
 	char etag[STACK_ETAG_SIZE];
 	struct plan *plan = NULL;
@@ -231,7 +231,7 @@ static void change_plan(struct stack_change *c, struct manager *m,
 	}
 	stack_etag(store, c->request.name, etag);
 	str_set(&c->result.etag, stack_has_members(store, c->request.name, NULL) ? etag : NULL);
-	c->result.version = record ? record->current : 0;
+	c->result.version = stack_version_number(store, c->request.name);
 	c->result.created = false;
 	LIST_EACH (o, &c->result.objects)
 		if (o->action == STACK_CREATE || o->action == STACK_ROTATE)
@@ -296,6 +296,8 @@ static void change_send(void *arg, int status, const struct control_answer *answ
 	const struct control_request request = {.op = c->op,
 						.stack = &c->request,
 						.check = (uint64_t)c->check,
+						.restore_secrets =
+							flag_read(r, "restore-secrets", false),
 						.caller = &r->caller};
 	struct manager *m = api_pending_end(r, status, e) ? api_manager(r) : NULL;
 	const struct object *o;
@@ -512,6 +514,11 @@ void stack_deploy_ready(struct api_req *r, struct manager *m)
 	source_translate(c);
 }
 
+static void rollback_submit(struct api_req *r)
+{
+	change_submit(api_req_state(r));
+}
+
 void stack_rollback_ready(struct api_req *r, struct manager *m)
 {
 	struct stack_change *c = change_new(r, m, CONTROL_STACK_ROLLBACK);
@@ -521,7 +528,11 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 			       "a rollback takes no body: put the version and other parameters "
 			       "into the query");
 	else if (c)
-		change_submit(c);
+		api_rollback_images_check(r, m,
+					  &(struct control_request){.op = c->op,
+								    .stack = &c->request,
+								    .restore_secrets = true},
+					  rollback_submit);
 }
 
 void stack_delete_ready(struct api_req *r, struct manager *m)

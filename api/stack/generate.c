@@ -14,6 +14,7 @@
 #include "api/withhold.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/text/utf8.h"
 #include "model/compose/present.h"
 #include "model/netpolicy/netpolicy.h"
@@ -402,6 +403,9 @@ static json_t *config_settings(struct stack_generator *g, const char *name)
 	json_auto_t *spec = NULL;
 	json_t *ret;
 
+	for (size_t i = 0; g->content && i < g->content->configs.n; i++)
+		if (str_same(g->content->configs.v[i].name, name))
+			s = &g->content->configs.v[i];
 	if (!s || !s->data.n || memchr(s->data.p, 0, s->data.n) ||
 	    !utf8_is_valid((const char *)s->data.p, s->data.n))
 		return NULL;

@@ -7,12 +7,14 @@
 #pragma once
 
 #include "manager/manager.h"
+#include "model/swarm/stack_record.h"
 
 struct stack_generator {
 	const struct store *store;
 	const struct access_token *token; /* may be NULL */
 	const char *stack;
-	bool withholds; /* see api/withhold.h */
+	const struct stack_content *content; /* of a version, whose configs it takes; or NULL */
+	bool withholds;                      /* see api/withhold.h */
 	struct strs
 		*unexpressed; /* receives "OBJECT: FIELD" for each setting that the file lacks */
 

@@ -125,13 +125,14 @@ static void stacks_list_ready(struct api_req *r, struct manager *m)
 	}
 	(void)buf_addc(&json, '[');
 	LIST_EACH (entry, &all.by_name) {
-		const struct stack_version *v = stack_version_deployed(store, entry->key);
+		const struct stack_version *v = stack_version_current(store, entry->key);
 
 		entry->value.name = entry->key;
 		entry->value.expiry = expiry_view_new(m, entry->key);
 		if (v) {
 			entry->value.version = v->number;
 			entry->value.updated = v->o.created;
+			object_unref(&v->o);
 		}
 		(void)buf_adds(&json, entry == all.by_name.v ? "" : ",");
 		(void)json_write(&stack_summary_table, &entry->value, &json);
@@ -166,7 +167,7 @@ static TABLE_DEFINE(stack_drift, stack_drift_fields);
 /* It owns all its members. */
 struct stack_view {
 	char *name, *etag, *author;
-	uint64_t version;
+	uint64_t version, source_version;
 	int64_t updated;
 	struct compose_source source;
 	bool generated;
@@ -180,6 +181,7 @@ struct stack_view {
 static const struct field stack_view_fields[] = {
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_U64(T, 0, version, "Version", 0),
+	FIELD_U64(T, 0, source_version, "SourceVersion", 0),
 	FIELD_STR(T, 0, etag, "ETag", 0),
 	FIELD_TIME(T, 0, updated, "UpdatedAt", 0),
 	FIELD_STR(T, 0, author, "Author", FIELD_OMIT),
@@ -204,13 +206,18 @@ static bool stack_find(struct api_req *r, const struct store *store)
 	return false;
 }
 
+static bool role_reads_sources(enum access_role role)
+{
+	return role == ACCESS_ADMIN || role == ACCESS_DEPLOY;
+}
+
 /* Fills the zeroed `ret` and returns true if `v` has a source that the caller may read. */
 static bool source_load(const struct api_req *r, const struct stack_version *v,
 			struct compose_source *ret)
 {
 	struct err e = ERR_INIT;
 
-	return v && v->content.source.n && (r->role == ACCESS_ADMIN || r->role == ACCESS_DEPLOY) &&
+	return v && v->content.source.n && role_reads_sources(r->role) &&
 	       compose_source_load(&v->content.source, ret, &e) == 0;
 }
 
@@ -379,6 +386,19 @@ static void yaml_reply(struct api_req *r, const struct compose_source *source)
 	http_reply(r->http, 200, "application/yaml", &body);
 }
 
+/* Describes the current version of a stack that has one. */
+static void current_fill(const struct store *store, struct stack_view *view)
+{
+	const struct stack_version *v = stack_version_current(store, view->name);
+	auto_free char *identity = author_identity(v->caller);
+
+	view->person = person_new(identity);
+	view->version = v->number;
+	view->updated = v->o.created;
+	view->author = xstrdup(v->caller);
+	object_unref(&v->o);
+}
+
 static void stack_inspect_ready(struct api_req *r, struct manager *m)
 {
 	const struct store *store = manager_store(m);
@@ -404,12 +424,8 @@ static void stack_inspect_ready(struct api_req *r, struct manager *m)
 	if (!view.source.compose_files.n)
 		strs_add(&view.source.compose_files, COMPOSE_DEFAULT_FILE);
 	if (v) {
-		auto_free char *identity = author_identity(v->caller);
-
-		view.person = person_new(identity);
-		view.version = v->number;
-		view.updated = v->o.created;
-		view.author = xstrdup(v->caller);
+		current_fill(store, &view);
+		view.source_version = v->number;
 		drift_fill(r, store, v, &view);
 		networks_drift_fill(r, store, v, &view);
 		volumes_drift_fill(store, v, &view);
@@ -429,12 +445,14 @@ struct stack_version_view {
 	struct stack_version v; /* borrowed */
 	struct compose_source *source;
 	struct stack_conclusion conclusion;
-	bool rolling_back;
+	bool current, rolling_back, generated;
+	struct strs unexpressed;
 	struct strs services; /* that an amendment has changed */
 };
 #define T struct stack_version_view
 static const struct field stack_version_view_fields[] = {
 	FIELD_U64(T, 0, v.number, "Version", 0),
+	FIELD_BOOL(T, 0, current, "Current", FIELD_OMIT),
 	FIELD_TIME(T, 0, v.o.created, "CreatedAt", 0),
 	FIELD_STR(T, 0, v.caller, "Author", FIELD_OMIT),
 	FIELD_U64(T, 0, v.restores, "RollbackOf", FIELD_OMIT),
@@ -446,19 +464,62 @@ static const struct field stack_version_view_fields[] = {
 	FIELD_PTR(T, 0, conclusion.failure, "Failure", FIELD_OMIT, task_failure),
 	FIELD_BOOL(T, 0, rolling_back, "RollingBack", FIELD_OMIT),
 	FIELD_PTR(T, 0, source, "Source", FIELD_OMIT, compose_source),
+	FIELD_BOOL(T, 0, generated, "Generated", FIELD_OMIT),
+	FIELD_STRS(T, 0, unexpressed, "Unexpressed", FIELD_OMIT),
 };
 #undef T
 static TABLE_DEFINE(stack_version_view, stack_version_view_fields);
 
-/* Appends the JSON of one version. The source is read only for a request that names it. */
+/* Fills the zeroed `ret` with a Compose file for the services of `v`. */
+static void version_source_generate(const struct api_req *r, const struct store *store,
+				    const struct stack_version *v, struct strs *unexpressed,
+				    struct compose_source *ret)
+{
+	struct stack_generator g = {.store = store,
+				    .token = r->token,
+				    .stack = r->vars[0],
+				    .content = &v->content,
+				    .withholds = role_gets_no_values(r->role),
+				    .unexpressed = unexpressed};
+	auto_buf text = BUF_INIT(SIZE_MAX / 2); /* the version's size bounds it */
+	CLEANUP(strmap_done)
+	struct strmap names = {0}; /* sorted, so that versions can be compared */
+
+	LIST_EACH (spec, &v->content.services)
+		strmap_set(&names, spec->name, "");
+	LIST_EACH (name, &names) {
+		struct service_spec spec;
+
+		table_copy(&service_spec_table, &spec, stack_version_spec(v, name->key));
+		LIST_EACH (a, &spec.task.networks) { /* the generator takes IDs */
+			const struct object *o = store_named(store, KIND_NETWORK, a->target);
+
+			if (o)
+				str_set(&a->target, o->id);
+		}
+		stack_generator_add(&g, &spec);
+		table_done(&service_spec_table, &spec);
+	}
+	stack_generator_finish(&g, &text);
+	compose_source_add(ret, COMPOSE_DEFAULT_FILE, text.p, text.len);
+	if (!ret->compose_files.n)
+		strs_add(&ret->compose_files, COMPOSE_DEFAULT_FILE);
+}
+
+/* Appends the JSON of one version. It has a source only for a request that names it. */
 static void version_write(const struct api_req *r, const struct store *store,
-			  const struct stack_version *v, bool named, struct buf *json)
+			  const struct stack_version *v, bool named, bool current, struct buf *json)
 {
 	auto_free char *identity = author_identity(v->caller);
 	CLEANUP(compose_source_done) struct compose_source source = {0};
-	struct stack_version_view view = {
-		.v = *v, .source = named && source_load(r, v, &source) ? &source : NULL};
+	struct stack_version_view view = {.v = *v, .current = current};
 
+	view.generated =
+		named && role_reads_sources(r->role) && query_bool(r->query, "generate", false);
+	if (view.generated)
+		version_source_generate(r, store, v, &view.unexpressed, &source);
+	if (view.generated || (named && source_load(r, v, &source)))
+		view.source = &source;
 	view.rolling_back = stack_version_describe(store, r->vars[0], v, &view.conclusion);
 	LIST_EACH (spec, &v->content.services)
 		if (v->amends && !strmap_get(&v->unchanged, spec->name))
@@ -467,6 +528,7 @@ static void version_write(const struct api_req *r, const struct store *store,
 	person_member_add(json, "Person", identity);
 	table_done(&stack_conclusion_table, &view.conclusion);
 	strs_done(&view.services);
+	strs_done(&view.unexpressed);
 }
 
 /* Responds with the versions from `v` back, or only with `v` if the request has `named` it. */
@@ -475,6 +537,7 @@ static void versions_reply(struct api_req *r, const struct store *store,
 {
 	CLEANUP(person_filter_done) struct person_filter filter = {0};
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	uint64_t current = stack_version_number(store, r->vars[0]);
 
 	if (!person_filter_read(&filter, r, store))
 		return;
@@ -491,7 +554,7 @@ static void versions_reply(struct api_req *r, const struct store *store,
 		if (!person_filter_matches(&filter, identity))
 			continue;
 		(void)buf_adds(&json, json.len > 1 ? "," : "");
-		version_write(r, store, v, named, &json);
+		version_write(r, store, v, named, v->number == current, &json);
 	}
 	(void)buf_addc(&json, ']');
 	api_reply_json(r, 200, &json);

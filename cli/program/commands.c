@@ -41,6 +41,7 @@ static const struct flag rollback_flags[] = {
 	CONVERGE,
 	{"check-index", 0, FLAG_UINT,
 	 "Fail if the swarm has changed since the plan with this index"},
+	{"restore-secrets", 0, FLAG_BOOL, "Restore that version's values of secrets too"},
 	{"to", 0, FLAG_UINT, "Return to this version of 'service history'"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag exec_flags[] = {
@@ -411,6 +412,7 @@ static const struct flag watch_flags[] = {
 	CONVERGE, \
 	{"force", 0, FLAG_BOOL, "Force update even if no changes require it"}, \
 	{"image", 0, FLAG_STRING, "Service image tag"}, \
+	{"restore-secrets", 0, FLAG_BOOL, "With --rollback, restore the values of secrets too"}, \
 	{"rollback", 0, FLAG_BOOL, "Rollback to previous specification"}
 /* clang-format on */
 

@@ -103,6 +103,10 @@ static const struct flag stack_history_flags[] = {
 	{"filter", 'f', FLAG_FILTER, "Filter by person (person=ADDRESS)"}, FORMAT, QUIET};
 static const struct flag stack_rollback_flags[] = {
 	CONVERGE,
+	{"check-index", 0, FLAG_UINT,
+	 "Fail if the swarm has changed since the plan with this check index"},
+	{"dry-run", 0, FLAG_BOOL, "Show the plan, and change nothing"},
+	{"restore-secrets", 0, FLAG_BOOL, "Restore that version's values of secrets too"},
 	{"to", 0, FLAG_UINT, "Return to this version of 'stack history'"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 };

@@ -97,7 +97,7 @@ static void service_print(struct cli *c, const struct plan_service *s)
 	(void)fputc('\n', c->out);
 }
 
-static void report_print(struct cli *c, const struct plan_report *r, const char *apply)
+void plan_print(struct cli *c, const struct plan_report *r, const char *apply)
 {
 	STRS_EACH (name, &r->rotated_secrets)
 		(void)fprintf(c->out, "Secret %s: new content\n\n", name);
@@ -157,7 +157,7 @@ int plan_show(struct cli *c, const struct flags *f, const char *path, const stru
 		(void)json_write(&plan_report_table, &report, &json);
 		(void)fprintf(c->out, "%s\n", buf_text(&json));
 	} else if (rc == 0) {
-		report_print(c, &report, apply);
+		plan_print(c, &report, apply);
 	}
 	table_done(&plan_report_table, &report);
 	return rc;
@@ -184,6 +184,8 @@ int cli_service_plan(struct cli *c, const struct flags *f)
 		path_query(&path, "version", version);
 		if (flag_true(f, "rollback"))
 			path_query(&path, "rollback", target);
+		if (flag_true(f, "restore-secrets"))
+			path_query(&path, "restore-secrets", "1");
 		rc = plan_show(
 			c, f, buf_text(&path), &body,
 			&(struct strs){&s.s.spec.name, flag_true(f, "no-resolve-image") ? 0 : 1},

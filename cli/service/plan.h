@@ -8,6 +8,10 @@
 
 #include "base/buf.h"
 #include "cli/cli.h"
+#include "model/wire/plan.h"
+
+/* Prints a plan as text. `apply` is the command to suggest for applying it. */
+void plan_print(struct cli *c, const struct plan_report *r, const char *apply);
 
 /*
  * POSTs `body` to `path` and prints the plan. `apply` is the command to suggest for applying it.

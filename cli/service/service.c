@@ -61,8 +61,9 @@ int cli_service_create(struct cli *c, const struct flags *f)
 }
 
 int service_put(struct cli *c, const struct service_view *s, const struct buf *body,
-		const char *rollback, const char *check, struct err *e)
+		const char *rollback, const struct flags *f, struct err *e)
 {
+	const char *check = f ? flag_text(f, "check-index") : NULL;
 	auto_free char *version = xasprintf("%" PRIu64, s->s.o.version.index);
 	auto_buf path = CALL_PATH;
 	struct id_view answer = {0};
@@ -76,6 +77,8 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 		path_query(&path, "registryAuthFrom", "spec");
 	if (check)
 		path_query(&path, "check", check);
+	if (f && flag_true(f, "restore-secrets"))
+		path_query(&path, "restore-secrets", "1");
 	rc = call_read(c, "POST", buf_text(&path), body, &id_view_table, &answer, e);
 	if (rc == 0)
 		service_warn(c, &answer.warnings);
@@ -85,7 +88,7 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 	cli_message(c, "warning: this daemon knows no last good version, so the service "
 		       "returns to its previous specification");
 	*e = (struct err)ERR_INIT;
-	return service_put(c, s, body, "previous", check, e);
+	return service_put(c, s, body, "previous", f, e);
 }
 
 /* bind */

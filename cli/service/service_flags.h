@@ -43,8 +43,8 @@ struct service_view;
 int service_update_body(struct cli *c, const struct flags *f, struct service_view *ret,
 			struct buf *body, struct err *e);
 /*
- * Sends an updated spec, conditional on the version in `s`, and prints any warnings. `check` is a
- * plan's index, and `rollback` is "previous" or a version's number. Both may be NULL.
+ * Sends an updated spec, conditional on the version in `s`, and prints any warnings. `rollback` is
+ * "good" or a version's number, and `f` has --check-index and --restore-secrets. Both may be NULL.
  */
 int service_put(struct cli *c, const struct service_view *s, const struct buf *body,
-		const char *rollback, const char *check, struct err *e);
+		const char *rollback, const struct flags *f, struct err *e);

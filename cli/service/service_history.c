@@ -20,6 +20,7 @@
 
 static const struct column version_columns[] = {
 	{"Version", "VERSION", true},
+	{"StackVersion", "STACK VERSION", false}, /* shown if a version has one */
 	{"CreatedSince", "CREATED", true},
 	{".Caller", "CALLER", true},
 	{"Image", "IMAGE", true},
@@ -78,6 +79,8 @@ static void version_row_fill(json_t *row, const struct version_view *v, bool who
 	if (v->message)
 		(void)buf_addf(&note, "; %s", v->message);
 	cell_format(row, "Version", "%" PRIu64, v->number);
+	if (v->stack_version)
+		cell_format(row, "StackVersion", "%" PRIu64, v->stack_version);
 	duration_human(clock_wall_ns() - v->created, when);
 	cell_format(row, "CreatedSince", "%s ago", when);
 	time_local(v->created, when);
@@ -94,6 +97,7 @@ int cli_service_history(struct cli *c, const struct flags *f)
 {
 	struct version_list all = {0};
 	struct err e = ERR_INIT;
+	struct column columns[ARRAY_LEN(version_columns)];
 	struct listing l;
 	int status;
 
@@ -105,7 +109,10 @@ int cli_service_history(struct cli *c, const struct flags *f)
 			return cli_fail(c, &e);
 		}
 	person_filter_hint(c, f, all.versions.n);
-	listing_init(&l, version_columns, ARRAY_LEN(version_columns), "Version");
+	memcpy(columns, version_columns, sizeof columns);
+	LIST_EACH (v, &all.versions)
+		columns[1].shown |= v->stack_version != 0;
+	listing_init(&l, columns, ARRAY_LEN(columns), "Version");
 	LIST_EACH (v, &all.versions)
 		version_row_fill(listing_row(&l), v, flag_true(f, "no-trunc"));
 	status = listing_print(c, &l, f);
@@ -124,20 +131,12 @@ int service_rollback_target(struct cli *c, const struct flags *f, const char **r
 		return 0;
 	*ret = flag_text(f, "to");
 	rc = versions_get(c, f->args[0], &(struct strs){0}, &all, e);
-	LIST_EACH (v, &all.versions) {
-		if (v->number != (uint64_t)flag_get(f, "to")->number)
-			continue;
-		if (strs_has(&v->missing, "image"))
-			rc = err_set(e, -ENOENT,
-				     "cannot roll back service %s to version %s: its image %s is "
-				     "gone; load it again, or choose another version",
-				     f->args[0], *ret, version_build(v));
-		else if (v->image_absent)
+	LIST_EACH (v, &all.versions)
+		if (v->number == (uint64_t)flag_get(f, "to")->number && v->image_absent)
 			(void)fprintf(c->err,
 				      "warning: the image of version %s is not on this manager; "
 				      "its tasks fail unless another node has it\n",
 				      *ret);
-	}
 	table_done(&version_list_table, &all);
 	return rc;
 }

@@ -38,8 +38,9 @@ static int update_spec_change(struct cli *c, struct service_spec *s, const struc
 /* Returns true, with an error, if --rollback is combined with a flag that changes the spec. */
 static bool others_set(const struct flags *f, struct err *e)
 {
-	static const char *const alone[] = {
-		"rollback", "detach", "quiet", "check-index", "format", "converge-deadline", "to"};
+	static const char *const alone[] = {"rollback",    "detach",         "quiet",
+					    "check-index", "format",         "converge-deadline",
+					    "to",          "restore-secrets"};
 
 	for (size_t i = 0; i < f->n; i++) {
 		bool allowed = !f->values[i].set;
@@ -65,6 +66,8 @@ int service_update_body(struct cli *c, const struct flags *f, struct service_vie
 
 	if (rollback && others_set(f, e))
 		return e->code;
+	if (!rollback && flag_true(f, "restore-secrets"))
+		return err_set(e, -EINVAL, "--restore-secrets requires --rollback");
 	path_add(&path, "/services/%", f->args[0]);
 	rc = call_get(c, buf_text(&path), &service_view_table, ret, e);
 	if (rc == 0 && !rollback)
@@ -83,8 +86,7 @@ static int update(struct cli *c, const struct flags *f, struct progress_set *mad
 	if (rc == 0 && flag_true(f, "with-registry-auth") && s.s.spec.task.container)
 		credentials_attach(c, s.s.spec.task.container->image);
 	if (rc == 0)
-		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "good" : NULL,
-				 flag_text(f, "check-index"), e);
+		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "good" : NULL, f, e);
 	if (rc == 0 && flag_true(f, "rollback")) {
 		(void)progress_add(made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
 	} else if (rc == 0) {
@@ -132,7 +134,7 @@ int cli_service_rollback(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = service_rollback_target(c, f, &target, &e);
 	if (rc == 0)
-		rc = service_put(c, &s, &body, target, flag_text(f, "check-index"), &e);
+		rc = service_put(c, &s, &body, target, f, &e);
 	if (rc == 0)
 		(void)progress_add(&made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
 	table_done(&service_view_table, &s);

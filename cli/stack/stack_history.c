@@ -40,7 +40,7 @@ struct stored_view {
 	char *author, *result, *message;
 	struct task_failure *failure;
 	struct person *person;
-	bool automatic, rolling_back;
+	bool current, automatic, rolling_back;
 	struct stack_commit commit;
 	struct compose_source source;
 	struct strs unexpressed, services;
@@ -57,6 +57,7 @@ static const struct field stored_view_fields[] = {
 	FIELD_STR(T, 0, result, "Result", 0),
 	FIELD_STR(T, 0, message, "Message", 0),
 	FIELD_PTR(T, 0, failure, "Failure", 0, task_failure),
+	FIELD_BOOL(T, 0, current, "Current", 0),
 	FIELD_BOOL(T, 0, automatic, "Automatic", 0),
 	FIELD_BOOL(T, 0, rolling_back, "RollingBack", 0),
 	FIELD_OBJ(T, 0, commit, "Commit", 0, stack_commit),
@@ -84,8 +85,8 @@ static const struct column history_columns[] = {
 	{"Caller", "CALLER", false},   PERSON_COLUMNS,
 };
 
-/* A commit without a version of its own has the number 0. */
-static void history_row_add(struct listing *l, const struct stored_view *v)
+/* A commit without a version of its own has the number 0. `latest` is the highest number. */
+static void history_row_add(struct listing *l, const struct stored_view *v, uint64_t latest)
 {
 	auto_buf note = BUF_INIT(LIMIT_HTTP_ANSWER);
 	json_t *row = listing_row(l);
@@ -115,7 +116,11 @@ static void history_row_add(struct listing *l, const struct stored_view *v)
 		(void)buf_adds(&note,
 			       str_or_empty(v->message ? task_failure_text(v->failure, v->message)
 						       : v->commit.subject));
-	cell_take(row, "Note", text_cut(buf_text(&note), NOTE_WIDTH));
+	if (v->current && v->version != latest)
+		cell_format(row, "Note", "current again%s%.*s", note.len ? "; " : "", NOTE_WIDTH,
+			    buf_text(&note));
+	else
+		cell_take(row, "Note", text_cut(buf_text(&note), NOTE_WIDTH));
 }
 
 /* Adds the commits from `*next` on that are newer than `after`, and have created no version. */
@@ -127,11 +132,13 @@ static void history_commits_add(struct listing *l, const struct follow_views *fo
 			const struct commit_view *at = &v->commits.v[*next];
 
 			if (!at->version)
-				history_row_add(l, &(struct stored_view){.created = at->at,
-									 .result = at->result,
-									 .message = at->message,
-									 .failure = at->failure,
-									 .commit = at->commit});
+				history_row_add(l,
+						&(struct stored_view){.created = at->at,
+								      .result = at->result,
+								      .message = at->message,
+								      .failure = at->failure,
+								      .commit = at->commit},
+						0);
 		}
 }
 
@@ -168,7 +175,7 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 	listing_init(&l, history_columns, ARRAY_LEN(history_columns), "Version");
 	LIST_EACH (v, &all.list) {
 		history_commits_add(&l, &follows, &next, v->created);
-		history_row_add(&l, v);
+		history_row_add(&l, v, all.list.v[0].version);
 	}
 	history_commits_add(&l, &follows, &next, 0);
 	status = listing_print(c, &l, f);
@@ -377,7 +384,7 @@ static int export_write(struct cli *c, const struct flags *f, const struct compo
 	if (!text)
 		return err_set(e, -ENOENT,
 			       "cannot export %s: the source of this version is not stored, or "
-			       "your role may not read it",
+			       "your role may not read it; --generate writes one from its services",
 			       f->args[0]);
 	if (flag_is_set(f, "output")) {
 		if (export_directory(flag_text(f, "output"), s, e) < 0)
@@ -404,8 +411,6 @@ static int export_get(struct cli *c, const struct flags *f, struct stored_list *
 	bool versioned = flag_is_set(f, "version");
 	auto_buf path = CALL_PATH;
 
-	if (versioned && flag_true(f, "generate"))
-		return err_set(e, -EINVAL, "--version and --generate cannot be combined");
 	if (flag_is_set(f, "format") &&
 	    (flag_is_set(f, "output") || strcmp(flag_text(f, "format"), "json") != 0))
 		return err_set(e, -EINVAL,

@@ -16,6 +16,7 @@
 #include "model/compose/source.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
+#include "cli/service/plan.h"
 #include "cli/text.h"
 #include "model/value/labels.h"
 
@@ -46,6 +47,7 @@ struct remote_result {
 	uint64_t version, restores;
 	LIST_OF(struct remote_object) objects;
 	LIST_OF(struct compose_message) errors, warnings;
+	struct plan_report *plan; /* of a dry run */
 };
 #define T struct remote_result
 static const struct field remote_result_fields[] = {
@@ -54,6 +56,7 @@ static const struct field remote_result_fields[] = {
 	FIELD_LIST(T, 0, objects, "Objects", 0, remote_object),
 	FIELD_LIST(T, 0, errors, "Errors", 0, compose_message),
 	FIELD_LIST(T, 0, warnings, "Warnings", 0, compose_message),
+	FIELD_PTR(T, 0, plan, "Plan", 0, plan_report),
 };
 #undef T
 static TABLE_DEFINE(remote_result, remote_result_fields);
@@ -386,6 +389,22 @@ bool stack_service_is_awaited(const struct list_service_view *all, const char *n
 	return false;
 }
 
+/* Prints what the rollback would do. The plan has the services, and the result the other objects.
+ */
+static void rollback_plan_print(struct cli *c, const char *stack, struct remote_result *r)
+{
+	(void)fprintf(c->out, "Stack %s would return to version %" PRIu64 ".\n\n", stack,
+		      r->restores);
+	LIST_EACH (o, &r->objects)
+		if (!object_is(o, "service", NULL) && object_is(o, NULL, "create"))
+			(void)fprintf(c->out, "The %s %s would be created again.\n\n", o->kind,
+				      o->name);
+	LIST_EACH (m, &r->warnings)
+		if (!strs_has(&r->plan->warnings, str_or_empty(m->message)))
+			strs_add(&r->plan->warnings, str_or_empty(m->message));
+	plan_print(c, r->plan, "shoal stack rollback");
+}
+
 int cli_stack_rollback(struct cli *c, const struct flags *f)
 {
 	const struct progress_options options = progress_options_of(f);
@@ -399,8 +418,19 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 
 	path_add(&path, "/stacks/%/rollback", f->args[0]);
 	stack_number_query(&path, f, "to", "version");
+	stack_number_query(&path, f, "check-index", "check");
+	if (flag_true(f, "restore-secrets"))
+		path_query(&path, "restore-secrets", "1");
+	if (flag_true(f, "dry-run"))
+		path_query(&path, "dry-run", "1");
 	if (rc == 0)
 		rc = remote_send(c, "POST", &path, NULL, &r, &e);
+	if (rc == 0 && r.plan) {
+		rollback_plan_print(c, f->args[0], &r);
+		table_done(&remote_result_table, &r);
+		table_done(&list_service_view_table, &before);
+		return 0;
+	}
 	status = rc == 0 || r.errors.n ? result_print(c, &r, &(struct strs){0})
 				       : stack_remote_fail(c, &e);
 	if (status == 0 && !options.detach &&

@@ -111,6 +111,7 @@ paths:
         - $ref: "#/components/parameters/Service"
         - $ref: "#/components/parameters/ServiceVersion"
         - $ref: "#/components/parameters/ServiceRollback"
+        - $ref: "#/components/parameters/RestoreSecrets"
         - $ref: "#/components/parameters/RegistryAuth"
         - $ref: "#/components/parameters/PlanIndex"
         - name: registryAuthFrom
@@ -227,6 +228,7 @@ paths:
         - $ref: "#/components/parameters/Service"
         - $ref: "#/components/parameters/ServiceVersion"
         - $ref: "#/components/parameters/ServiceRollback"
+        - $ref: "#/components/parameters/RestoreSecrets"
       requestBody:
         content:
           application/json:
@@ -462,6 +464,7 @@ paths:
           in: query
           description: Returns only this version, with its source unless the caller has the role `read`.
           schema: {type: integer, format: int64}
+        - {name: generate, in: query, description: Generates that source from the version's services., schema: {type: boolean}}
       responses:
         "200":
           description: The versions, newest first.
@@ -484,7 +487,8 @@ paths:
         - $ref: "#/components/parameters/Heartbeat"
         - $ref: "#/components/parameters/StackProgress"
         - $ref: "#/components/parameters/StackTimeout"
-        - {name: version, in: query, description: By default the last good one., schema: {type: integer, format: int64}}
+        - $ref: "#/components/parameters/RestoreSecrets"
+        - {name: version, in: query, description: By default the last good one. Required if there is none., schema: {type: integer, format: int64}}
       responses:
         "200": {$ref: "#/components/responses/StackChanged"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -2544,6 +2548,11 @@ components:
       required: true
       description: The service's current `Version.Index`.
       schema: {type: integer, format: int64}
+    RestoreSecrets:
+      name: restore-secrets
+      in: query
+      description: A rollback restores the version's values of secrets, instead of keeping the current ones.
+      schema: {type: boolean}
     ServiceRollback:
       name: rollback
       in: query
@@ -3314,7 +3323,8 @@ components:
       type: object
       properties:
         Name: {type: string}
-        Version: {type: integer, format: int64}
+        Version: {type: integer, format: int64, description: The current version.}
+        SourceVersion: {type: integer, format: int64, description: "The last deployed version, which `Source` and `Drift` refer to."}
         ETag: {type: string}
         UpdatedAt: {type: string, format: date-time}
         Author: {type: string}
@@ -3342,6 +3352,7 @@ components:
         CreatedAt: {type: string, format: date-time}
         Author: {type: string}
         Person: {$ref: "#/components/schemas/Person"}
+        Current: {type: boolean, description: "Set for the latest version, or for the one that its services have rolled back to."}
         RollbackOf: {type: integer, format: int64, description: The version that a rollback returned to.}
         Automatic: {type: boolean, description: The version is the rollback on failure of the one before it.}
         ChangedServices: {type: array, items: {type: string}, description: Only for a version that updates of single services have made.}
@@ -3351,6 +3362,8 @@ components:
         RollingBack: {type: boolean, description: Its rollback on failure is due or in progress.}
         Commit: {$ref: "#/components/schemas/Commit"}
         Source: {$ref: "#/components/schemas/StackSource"}
+        Generated: {type: boolean, description: The source was generated from the services.}
+        Unexpressed: {type: array, items: {type: string}, description: The settings that a generated source lacks.}
 
     TaskFailure:
       type: object
@@ -3450,6 +3463,7 @@ components:
           items:
             type: object
             properties: {Platform: {type: string}, ID: {type: string}, Digest: {type: string}}
+        StackVersion: {type: integer, format: int64, description: The number of the stack's version that has made it.}
         Missing: {type: array, items: {type: string}, description: What a rollback needs and is gone.}
         ImageAbsent: {type: boolean, description: "This manager lacks the image, but another node may have it."}
         Changes: {type: array, items: {$ref: "#/components/schemas/Change"}, description: From the version before.}

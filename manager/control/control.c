@@ -81,6 +81,7 @@ static const struct field control_request_fields[] = {
 	FIELD_U32(T, 122, drain_order, NULL, 0),
 	FIELD_U64(T, 150, to_version, NULL, 0),
 	FIELD_BOOL(T, 151, to_good, NULL, 0),
+	FIELD_BOOL(T, 152, restore_secrets, NULL, 0),
 	FIELD_PTR(T, 160, stack, NULL, 0, stack_request),
 	FIELD_PTR(T, 170, proxy, NULL, 0, proxy_settings),
 	FIELD_PTR(T, 175, quota, NULL, 0, quota_spec),

@@ -179,6 +179,7 @@ struct control_request {
 	char *target;         /* SERVICE_BIND, SLOT_x: a node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	bool to_good;         /* with `rollback`: skip versions that have not succeeded */
+	bool restore_secrets; /* a rollback, also of a stack: use the version's values of secrets */
 	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
 	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
 	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */

@@ -88,20 +88,68 @@ void control_history_record(struct control *c, const struct control_request *r,
 		str_set(&s->origin->redeployer, caller);
 }
 
-/* Old contents of a secret are not kept for the history, because they are revoked credentials. */
-static void history_secrets_renew(struct control *c, struct container_spec *container)
-{
-	LIST_EACH (ref, &container->secrets) {
-		const struct object *now = service_version_secret(c->view, ref);
+/* ---- What a rollback keeps ---- */
 
-		if (!now || strcmp(now->id, ref->id) == 0 || !access_sees(c->token, c->view, now))
+const char *control_secret_held(const struct task_spec *task, const char *name)
+{
+	if (task && task->container)
+		LIST_EACH (ref, &task->container->secrets)
+			if (str_same(ref->name, name))
+				return ref->id;
+	return NULL;
+}
+
+/* Returns the ID of the value that `s` has for a secret, or else of its latest value; or NULL. */
+static const char *secret_current(const struct control *c, const struct service *s,
+				  const char *name)
+{
+	const char *held = control_secret_held(s ? service_regular_task(s) : NULL, name);
+	const struct object *latest = store_named(c->view, KIND_SECRET, str_or_empty(name));
+
+	if (held)
+		return held;
+	return latest && access_sees(c->token, c->view, latest) ? latest->id : NULL;
+}
+
+bool control_history_secrets_keep(struct control *c, const struct service *s, bool restore,
+				  struct service_spec *to)
+{
+	bool kept = false;
+
+	for (size_t i = 0; to->task.container && i < to->task.container->secrets.n; i++) {
+		struct secret_ref *ref = &to->task.container->secrets.v[i];
+		const char *current = secret_current(c, s, ref->name);
+		bool stored = store_get(c->view, KIND_SECRET, str_or_empty(ref->id)) != NULL;
+
+		if (!current || str_same(current, ref->id))
 			continue;
-		str_set(&ref->id, now->id);
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("secret %s has been replaced since that version, so the tasks "
-				  "get its current content",
-				  ref->name);
+		if (stored && restore) {
+			*LIST_ADD(&c->answer->warnings) = xasprintf(
+				"service %s gets an earlier value of secret %s; if that is "
+				"no longer valid, rotate the secret again",
+				to->name, ref->name);
+			continue;
+		}
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s keeps the current value of secret %s; the earlier one %s",
+			to->name, ref->name,
+			stored ? "needs --restore-secrets" : "is no longer stored");
+		str_set(&ref->id, current);
+		kept |= stored;
 	}
+	return kept;
+}
+
+void control_history_scale_warn(struct control *c, const struct service *s,
+				const struct service_spec *to)
+{
+	uint64_t has = service_replicas(&s->spec), had = service_replicas(to);
+
+	if (has != had && !s->autoscale && to->mode.replicated)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("service %s keeps its current number of replicas, %" PRIu64
+				  "; for that version's, run `shoal service scale %s=%" PRIu64 "`",
+				  to->name, has, to->name, had);
 }
 
 /* The history has no registry credentials, so they come from the current or the previous spec. */
@@ -145,7 +193,10 @@ void control_history_keep_build(const struct store *view, const struct service *
 			spec->image_revision = service_image_revision_next(view, s);
 }
 
-static int history_stage(struct control *c, struct service *s, uint64_t number, struct err *e)
+/* ---- The target of a rollback ---- */
+
+/* Makes a version from the history the previous spec of `s`, with the current scale. */
+static int version_stage(struct control *c, struct service *s, uint64_t number, struct err *e)
 {
 	const struct service_version *v = service_version_find(c->view, s->o.id, number);
 	struct service_version current;
@@ -185,76 +236,83 @@ static int history_stage(struct control *c, struct service *s, uint64_t number, 
 	table_copy(&service_mode_table, &s->previous_spec->mode, &s->spec.mode);
 	table_done(&image_pins_table, &s->previous_images);
 	table_copy(&image_pins_table, &s->previous_images, &v->images);
-	history_secrets_renew(c, s->previous_spec->task.container);
-	return access_is_scoped(c->token)
-		       ? policy_service_check(c->token, c->view, s->previous_spec, e)
-		       : 0;
-}
-
-int control_history_stage(struct control *c, struct service *s, uint64_t number, struct err *e)
-{
-	if (history_stage(c, s, number, e) < 0)
-		return err_wrap(e, "cannot roll back service %s to version %" PRIu64, s->spec.name,
-				number);
 	return 0;
 }
 
-/*
- * Returns true if the version before the current one has not succeeded. A previous spec with the
- * current tasks shares their result, even if it was replaced while they were still starting.
- */
-static bool predecessor_has_failed(const struct store *view, const struct service *s)
+/* Returns whether a rollback may return to `v` unasked. Without replicas, it need not have run. */
+static bool version_has_served(const struct service *s, const struct service_version *v)
 {
+	return service_version_result(v) == STACK_SUCCEEDED &&
+	       (!v->untried || !service_replicas(&s->spec));
+}
+
+/* Returns whether the previous spec has the current tasks, and so shares their good result. */
+static bool previous_shares_success(const struct store *view, const struct service *s)
+{
+	return !s->job && table_equal(&task_spec_table, &s->previous_spec->task, &s->spec.task) &&
+	       (service_is_good(s) || service_last_good(view, s).template == s->template_version);
+}
+
+/* Does the work of control_history_stage(), apart from the secrets and the caller's rights. */
+static int target_stage(struct control *c, struct service *s, struct control_request *r,
+			struct err *e)
+{
+	/* A service that an earlier release has updated has no history. */
 	const struct service_version *was =
-		service_version_find(view, s->o.id, service_version_number(s) - 1);
+		service_version_find(c->view, s->o.id, service_version_number(s) - 1);
+	const struct service_version *good;
+	/* Scaling replaces the previous spec, but creates no version. */
+	bool is_previous =
+		s->previous_spec && !service_version_specs_equal(s->previous_spec, &s->spec) &&
+		(!was || !was->spec || service_version_specs_equal(was->spec, s->previous_spec));
+	bool has_failed = is_previous && was && (was->message || was->failure);
 
-	if (!was || (!s->job && s->previous_spec &&
-		     table_equal(&task_spec_table, &s->previous_spec->task, &s->spec.task)))
-		return false;
-	return service_version_result(was) != STACK_SUCCEEDED;
-}
-
-/* Scaling replaces the previous spec, but creates no version. */
-static bool previous_differs_in_scale(const struct service *s)
-{
-	struct service_spec rest = *s->previous_spec; /* shallow copy */
-
-	rest.mode = s->spec.mode;
-	return table_equal(&service_spec_table, &s->spec, &rest);
-}
-
-static int history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
-			      struct err *e)
-{
-	const struct service_version *good = service_version_good(c->view, s);
-	bool failed = predecessor_has_failed(c->view, s) && (s->job || service_good_template(s));
-
-	if (service_good_stage(c->view, s)) {
-		*ret_number = s->deployment->good_version;
-	} else if (!s->previous_spec) {
-		return err_set(e, -EINVAL, "service %s does not have a previous spec",
-			       s->spec.name);
-	} else if (failed && (!good || !s->origin || s->origin->restores)) {
-		/* A repeated abort must neither deploy the aborted version nor go back further. */
-		return err_set(e, -EINVAL,
-			       "service %s has no earlier good version to return to; to deploy "
-			       "another, see `shoal service history %s` and use --to",
-			       s->spec.name, s->spec.name);
-	} else if (failed || (good && previous_differs_in_scale(s))) {
-		*ret_number = good->origin.number;
-		return history_stage(c, s, good->origin.number, e);
+	if (r->to_version)
+		return version_stage(c, s, r->to_version, e);
+	if ((r->to_good || has_failed) && service_good_stage(c->view, s)) {
+		r->to_version = s->deployment->good_version;
+		return 0;
 	}
-	return access_is_scoped(c->token)
-		       ? policy_service_check(c->token, c->view, s->previous_spec, e)
-		       : 0;
+	if (!s->previous_spec)
+		return err_set(e, -EINVAL, "it does not have a previous spec");
+	if ((!r->to_good && !has_failed) ||
+	    (is_previous &&
+	     (!was || version_has_served(s, was) || previous_shares_success(c->view, s)))) {
+		r->to_version = is_previous && was ? was->origin.number : 0;
+		return 0;
+	}
+	if (was && version_has_served(s, was))
+		good = was;
+	else /* A repeated abort must neither deploy the aborted version nor go back further. */
+		good = s->origin && !s->origin->restores ? service_version_good(c->view, s) : NULL;
+	if (!good)
+		return err_set(e, -EINVAL,
+			       "it has no earlier good version to return to; to deploy another, "
+			       "name it from `shoal service history %s` with --to",
+			       s->spec.name);
+	r->to_version = good->origin.number;
+	return version_stage(c, s, r->to_version, e);
 }
 
-int control_history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
-			       struct err *e)
+int control_history_stage(struct control *c, struct service *s, struct control_request *r,
+			  struct err *e)
 {
-	if (history_stage_good(c, s, ret_number, e) < 0)
-		return err_wrap(e, "cannot roll back");
-	return 0;
+	uint64_t named = r->to_version;
+	int rc = target_stage(c, s, r, e);
+
+	if (rc == 0 && !service_version_specs_equal(s->previous_spec, &s->spec))
+		control_history_scale_warn(c, s, s->previous_spec);
+	if (rc == 0 && control_history_secrets_keep(c, s, r->restore_secrets, s->previous_spec) &&
+	    service_version_specs_equal(s->previous_spec, &s->spec))
+		rc = err_set(e, -EINVAL,
+			     ROLLBACK_ONLY_SECRETS "`shoal service rollback --restore-secrets %s`",
+			     s->spec.name);
+	if (rc == 0 && access_is_scoped(c->token))
+		rc = policy_service_check(c->token, c->view, s->previous_spec, e);
+	if (rc < 0 && named)
+		return err_wrap(e, "cannot roll back service %s to version %" PRIu64, s->spec.name,
+				named);
+	return rc < 0 ? err_wrap(e, "cannot roll back service %s", s->spec.name) : 0;
 }
 
 void control_history_good_limit(struct control *c, const struct service *old, struct service *s)

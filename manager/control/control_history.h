@@ -1,8 +1,8 @@
 /*
  * The part that a service's history has in requests.
  *
- * A rollback to a numbered version is an ordinary rollback of a copy of the service whose previous
- * spec is that version. It therefore has the same checks, and keeps sticky slots in the same way.
+ * Every rollback of a service first makes its target the previous spec of a copy of the service.
+ * All therefore have the same checks, and keep the same parts of the present state.
  */
 #pragma once
 
@@ -18,16 +18,33 @@ bool control_history_owner_is_dead(const struct control *c, const struct service
 void control_history_record(struct control *c, const struct control_request *r,
 			    const struct service *old, struct service *s, bool redeploys);
 /*
- * Makes a version the previous spec of `s`, with the current scale, if the caller may deploy it and
- * what it needs still exists. On failure the caller must discard `s`.
+ * Makes the target of the rollback `r` the previous spec of `s`, if the caller may deploy it and
+ * what it needs still exists. Sets r->to_version to its number, if that is known. On failure the
+ * caller must discard `s`.
+ *
+ * Without a number, the target is the last good version other than the current one. Docker's
+ * rollback takes the previous spec instead, unless the deployment of that has failed.
  */
-int control_history_stage(struct control *c, struct service *s, uint64_t number, struct err *e);
+int control_history_stage(struct control *c, struct service *s, struct control_request *r,
+			  struct err *e);
+
+/* The reason for refusing a rollback that would change nothing. A command follows it. */
+#define ROLLBACK_ONLY_SECRETS                                                             \
+	"that version differs only in the values of secrets, which a rollback keeps; to " \
+	"restore them, run "
+
+/* Returns the ID that `task`, which may be NULL, has for the secret `name`; or NULL. */
+const char *control_secret_held(const struct task_spec *task, const char *name);
 /*
- * Likewise for the last good version other than the current one. Sets *ret_number to its number, or
- * leaves it and `s` alone if that is the previous spec anyway.
+ * Gives `to`, which a rollback restores, the current values of its secrets, and warns of each one
+ * that differs. With `restore`, it keeps its own if they are still stored. `s` is NULL if the
+ * rollback creates the service. Returns whether `restore` would have made a difference.
  */
-int control_history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
-			       struct err *e);
+bool control_history_secrets_keep(struct control *c, const struct service *s, bool restore,
+				  struct service_spec *to);
+/* Warns if `to`, which a rollback restores, has another number of replicas than `s` keeps. */
+void control_history_scale_warn(struct control *c, const struct service *s,
+				const struct service_spec *to);
 /*
  * Drops the last good version of `s` if a scoped token, which may not deploy it, could otherwise
  * bring it back or multiply its tasks by making an update fail. `old` is the service before.

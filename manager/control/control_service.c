@@ -104,6 +104,8 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	c->new_id(c->new_id_arg, id);
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
+	if (c->restored)
+		(void)control_history_secrets_keep(c, NULL, r->restore_secrets, &s->spec);
 	s->link_local_by_label = true;
 	s->client_run = r->client_run;
 	control_history_record(c, r, NULL, s, false);
@@ -336,8 +338,12 @@ static int service_spec_update(struct control *c, struct service *s,
 	auth_keep(c, s, r->auth_before, &spec);
 	if (r->client_run)
 		control_relative_keep(&s->spec, &spec);
-	if (c->restored)
+	if (c->restored) {
+		control_history_scale_warn(c, s, &spec);
+		service_scale_keep(s, &spec);
+		(void)control_history_secrets_keep(c, s, r->restore_secrets, &spec);
 		service_sticky_keep(s, &spec);
+	}
 	if (c->restored || control_protection_is_undone(c, s, r))
 		control_protection_keep(s, &spec, &c->answer->warnings);
 	else
@@ -360,9 +366,8 @@ static int service_spec_update(struct control *c, struct service *s,
 		const struct image_pins *build = r->image ? NULL : commit_build_find(c, s, &spec);
 		bool repeated;
 
-		if (c->restored && s->autoscale) /* the rollback of a stack keeps the count */
-			s->autoscale->requested = service_replicas(&spec);
-		service_autoscale_fit(s, false, &spec, &c->answer->warnings);
+		if (!c->restored)
+			service_autoscale_fit(s, false, &spec, &c->answer->warnings);
 		service_image_revision_set(c->view, s, &spec.task);
 		if (c->restored)
 			control_history_keep_build(c->view, s, c->restored, &spec.task);
@@ -423,13 +428,12 @@ static int service_change(struct control *c, const struct service *old, struct s
 	return 0;
 }
 
-/* Returns `s`, which is a copy of `old`, to a version from its history, or the last good one. */
+/* Returns `s`, which is a copy of `old`, to the target of the rollback `r`. */
 static int service_restore(struct control *c, const struct service *old, struct service *s,
 			   const struct control_request *r, struct err *e)
 {
 	struct control_request rollback = *r; /* shallow copy */
-	int rc = r->to_good ? control_history_stage_good(c, s, &rollback.to_version, e)
-			    : control_history_stage(c, s, r->to_version, e);
+	int rc = control_history_stage(c, s, &rollback, e);
 	struct service *staged;
 
 	if (rc < 0)
@@ -464,8 +468,8 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	if (rc < 0)
 		return rc;
 	s = object_clone(o);
-	rc = r->to_version || r->to_good ? service_restore(c, (const struct service *)o, s, r, e)
-					 : service_change(c, (const struct service *)o, s, r, e);
+	rc = r->to_version || r->rollback ? service_restore(c, (const struct service *)o, s, r, e)
+					  : service_change(c, (const struct service *)o, s, r, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control_follow.h"
+#include "manager/control/control_history.h"
 #include "manager/control/control_netpolicy.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/quota/admission.h"
@@ -124,6 +125,12 @@ static void stack_content_apply(struct stack_change *x)
 	stack_services_apply(x);
 	stack_addresses_check(x);
 	stack_renames_check(x);
+	if (x->rollback.keeps_secret && !x->result->changed && !x->result->errors.n)
+		stack_note_add(x, KIND_STACK, stack, NULL, -EINVAL,
+			       "cannot roll back stack %s to version %" PRIu64
+			       ": " ROLLBACK_ONLY_SECRETS
+			       "`shoal stack rollback --restore-secrets %s`",
+			       stack, x->target->number, stack);
 	stack_expiry_check(x);
 	stack_repetition_check(x);
 	strs_done(&x->rejecting);
@@ -314,6 +321,7 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 	if (!r->stack)
 		return err_set(e, -EINVAL, "the stack is missing from the request");
 	x.content = &r->stack->content;
+	x.rollback.restores_secrets = r->restore_secrets || r->stack->guarded;
 	rc = stack_request_check(r->stack, e);
 	if (rc == 0 && r->op != CONTROL_STACK_APPLY &&
 	    !stack_has_members(c->view, r->stack->name, NULL) &&

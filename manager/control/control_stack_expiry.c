@@ -167,14 +167,17 @@ void stack_expiry_store(struct stack_change *x)
 void stack_expiry_end(struct control *c, const char *stack)
 {
 	const struct stack_record *old = store_stack(c->view, stack);
+	size_t at = changes_find(c->out, KIND_STACK, stack);
 	struct stack_record *record;
 
 	if (!old || (!old->expiry && !old->volume_mark))
 		return;
-	record = object_clone(&old->o);
+	if (at == c->out->n) /* otherwise the request has stored a version or its result */
+		changes_update(c->out, &old->o, object_clone(&old->o), c->now_ns);
+	record = (struct stack_record *)c->out->v[at].object;
 	table_free(&stack_expiry_table, TAKE_PTR(record->expiry));
 	free(TAKE_PTR(record->volume_mark));
-	changes_update(c->out, &old->o, &record->o, c->now_ns);
+	changes_edited(c->out, at);
 }
 
 /* Adds the volume that `source` names for these values, if it begins with `prefix`. */

@@ -19,6 +19,8 @@ struct stack_rollback {
 	struct stack_content content;
 	struct strmap spared, substituted; /* the keys are services */
 	bool repeated;                     /* the stack has already been rolled back */
+	bool restores_secrets; /* it was asked to, or undoes a deployment that has failed */
+	bool keeps_secret;     /* a service keeps another value of a secret than the target has */
 };
 
 struct stack_change {

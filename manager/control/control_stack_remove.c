@@ -9,6 +9,7 @@
 #include "manager/access/access.h"
 #include "manager/control/control_follow.h"
 #include "manager/control/control_stack_impl.h"
+#include "manager/rules/stack_amendment.h"
 #include "manager/rules/stack_dropped.h"
 
 /* Removes a member. A network, secret or config that is still in use stays, with a warning. */
@@ -59,8 +60,10 @@ void stack_prune(struct stack_change *x)
 	const struct store *before = x->control->view;
 	const char *stack = x->request->name;
 	const struct stack_version *v = x->target;
+	struct stack_version *amendment =
+		v && !x->request->guarded ? stack_amendment_new(before, stack) : NULL;
 	auto_strset kept = {0};
-	auto_strset later = {0};
+	struct strset later = {0};
 	const struct service *s;
 	struct store_search w;
 
@@ -73,6 +76,8 @@ void stack_prune(struct stack_change *x)
 	}
 	while (v && (v = stack_version_after(before, stack, v->number)))
 		stack_service_names_add(&v->content, &later);
+	if (amendment)
+		stack_service_names_add(&amendment->content, &later);
 	stack_members_start(&w, before, KIND_SERVICE, stack);
 	while ((s = stack_members_next(&w, stack))) {
 		size_t n = strlen(s->spec.name);
@@ -81,6 +86,9 @@ void stack_prune(struct stack_change *x)
 		    (!x->target || strset_has(&later, s->spec.name, n)))
 			stack_member_remove(x, &s->o);
 	}
+	strset_done(&later); /* it borrows the names */
+	if (amendment)
+		object_free(&amendment->o);
 }
 
 void stack_dropped_services_remove(struct stack_change *x)

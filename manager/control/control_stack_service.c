@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/access/access.h"
+#include "manager/control/control_history.h"
 #include "manager/control/control_login.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/rules/commit_inputs.h"
@@ -189,16 +190,6 @@ static bool config_is_restored(const struct stack_change *x, const char *name, c
 	return false;
 }
 
-/* Returns the ID that `s`, which may be NULL, has for this secret; or NULL. */
-static const char *secret_held(const struct service *s, const char *name)
-{
-	if (s)
-		LIST_EACH (ref, &s->spec.task.container->secrets)
-			if (strcmp(str_or_empty(ref->name), name) == 0)
-				return ref->id;
-	return NULL;
-}
-
 static void held_secrets_find(struct stack_change *x)
 {
 	LIST_EACH (secret, &x->content->secrets)
@@ -223,7 +214,8 @@ static const struct object *held_secret_select(struct stack_change *x, const cha
 					       const struct object *latest)
 {
 	const char *name = object_name(latest);
-	const char *id = secret_held(stack_service_before(x, service), name);
+	const struct service *old = stack_service_before(x, service);
+	const char *id = control_secret_held(old ? &old->spec.task : NULL, name);
 	const struct object *o =
 		store_get(x->view, KIND_SECRET, id ? id : strmap_get(&x->held, name));
 
@@ -237,43 +229,10 @@ static const struct object *held_secret_select(struct stack_change *x, const cha
 	return o;
 }
 
-/* Warns if a rollback gives a service the value `id` of a secret in place of the `latest`. */
-static void earlier_secret_warn(struct stack_change *x, const char *service,
-				const struct object *latest, const char *id)
-{
-	const char *name = object_name(latest);
-
-	if (strcmp(id, latest->id) != 0 &&
-	    !str_same(id, secret_held(stack_service_before(x, service), name)))
-		stack_note_add(
-			x, KIND_SERVICE, service, NULL, 0,
-			"service %s gets an earlier value of secret %s; if that is no longer "
-			"valid, rotate the secret again",
-			service, name);
-}
-
-/* Warns about the secrets of a followed stack's variables that are newer than the restored version.
+/*
+ * Sets the ID of reference number `i`. In a rollback, it stays the version's own if that still
+ * exists, and control_history_secrets_keep() then decides about a secret.
  */
-static void earlier_variables_warn(struct stack_change *x)
-{
-	const struct stack_follow *f = store_follow(x->control->view, x->request->name);
-
-	if (!f || (x->target->commit && !x->target->commit->secrets))
-		return;
-	LIST_EACH (v, &f->spec.secret_variables) {
-		const struct object *o = store_named(x->control->view, KIND_SECRET, v->value);
-
-		if (o && o->version.index > stack_version_index(x->target))
-			stack_note_add(
-				x, KIND_STACK, x->request->name, NULL, 0,
-				"secret %s has changed since that version, which keeps its earlier "
-				"value of %s, if it had one; if that is no longer valid, revert "
-				"the commits instead, and run `shoal stack resume %s`",
-				v->value, v->key, x->request->name);
-	}
-}
-
-/* Sets the ID of reference number `i`. A rollback keeps the version's own if that still exists. */
 static void reference_resolve(struct stack_change *x, const char *service, enum object_kind kind,
 			      size_t i, const char *name, char **id)
 {
@@ -284,11 +243,8 @@ static void reference_resolve(struct stack_change *x, const char *service, enum 
 	if (o && x->target &&
 	    (kind != KIND_CONFIG || !config_is_restored(x, name, *id) ||
 	     strmap_get(&x->rollback.substituted, service))) {
-		if (store_get(x->view, kind, *id)) {
-			if (kind == KIND_SECRET)
-				earlier_secret_warn(x, service, o, *id);
+		if (store_get(x->view, kind, *id))
 			return;
-		}
 		stack_note_add(x, KIND_SERVICE, service, NULL, 0,
 			       "%s %s has been replaced since that version, so the tasks of %s get "
 			       "its current content",
@@ -474,7 +430,7 @@ static enum stack_action stack_update_finish(struct stack_change *x, const struc
 			       "service, or resume it with `shoal service update %s`",
 			       name, name);
 	if ((s->spec_version != old->spec_version && (!same || !resumes || x->result->changed)) ||
-	    homed || owner_has_changed(old, s) ||
+	    homed || owner_has_changed(old, s) || (x->target && service_is_held(old)) ||
 	    (s->autoscale && old->autoscale &&
 	     s->autoscale->requested != old->autoscale->requested)) {
 		/* The allocator would leave two services that swap ports waiting for each other. */
@@ -556,7 +512,9 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 {
 	const struct service *old = stack_service_before(x, spec->name);
 	const struct object *shown = store_named(x->view, KIND_SERVICE, spec->name);
-	struct control_request part = {.op = CONTROL_SERVICE_CREATE, .service = spec};
+	struct control_request part = {.op = CONTROL_SERVICE_CREATE,
+				       .service = spec,
+				       .restore_secrets = x->rollback.restores_secrets};
 	struct image_pins pins = {0}; /* borrowed */
 	struct template *t;
 	struct service *s;
@@ -589,8 +547,12 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 			table_copy(&image_pin_table, LIST_ADD(&t->images.all), pin);
 	if (old && part.image)
 		build_replace(x, old, s, part.image);
-	if (x->target)
+	if (x->target) {
 		job_restore(x, old, s);
+		LIST_EACH (ref, &spec->task.container->secrets)
+			x->rollback.keeps_secret |=
+				!str_same(ref->id, control_secret_held(&s->spec.task, ref->name));
+	}
 	homed = home_set(x, s);
 	idle = s->job && (x->target || service_job_is_restored(s));
 	if (!old)
@@ -611,8 +573,6 @@ void stack_services_apply(struct stack_change *x)
 	x->ports = port_index_of(ports.v, ports.n);
 	moved_ports_release(x);
 	held_secrets_find(x);
-	if (x->target)
-		earlier_variables_warn(x);
 	LIST_EACH (wanted, &x->content->services) {
 		struct service_spec spec;
 

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "manager/access/access.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
@@ -118,10 +119,11 @@ int stack_target_find(struct stack_change *x, struct err *e)
 		return err_set(e, -ENOENT, "cannot roll back stack %s: it has no earlier version",
 			       r->name);
 	if (!r->to_version)
-		return err_set(e, -ENOENT,
-			       "cannot roll back stack %s: all its earlier versions have failed; "
-			       "name one from `shoal stack history %s`",
-			       r->name, r->name);
+		return err_set(
+			e, -ENOENT,
+			"cannot roll back stack %s: none of its earlier versions has succeeded; "
+			"to deploy one anyway, name it from `shoal stack history %s` with --to",
+			r->name, r->name);
 	if (amended && r->to_version == record->current + 1)
 		return err_set(e, -ENOENT,
 			       "cannot roll back stack %s to version %" PRIu64
@@ -149,29 +151,39 @@ static enum service_fate service_fate(const struct stack_change *x,
 	const char *stack = x->request->name;
 	const struct stack_version *current = stack_version_find(view, stack, 0);
 	const struct service *s = stack_service_before(x, spec->name);
-	bool guarded = x->request->guarded;
+	bool guarded = x->request->guarded, named = x->request->to_version || x->rollback.repeated;
 
 	if (!s)
 		return FATE_RESTORED;
 	if (guarded && !stack_version_has_changed(view, stack, current, spec->name))
 		return FATE_SPARED;
-	/* Whoever names a version that has failed asks for the services that it has failed with. */
 	if (stack_service_was_good(c, spec->name) ||
-	    (!guarded && stack_version_has_changed(view, stack, x->target, spec->name)))
+	    (s->spec.mode.replicated && !service_replicas(&s->spec)))
+		return FATE_RESTORED;
+	/* A request that names a version, or repeats a rollback, takes what that has deployed. */
+	if (named && stack_version_has_changed(view, stack, x->target, spec->name))
 		return FATE_RESTORED;
 	/* An update that waits for a dependency would begin once that is restored. */
 	if (!guarded && !service_is_held(s) &&
 	    stack_service_runs_version(view, stack, x->target, spec))
 		return FATE_SPARED;
-	return substitute_find(x, spec->name) ? FATE_SUBSTITUTED : FATE_RESTORED;
+	if (substitute_find(x, spec->name))
+		return FATE_SUBSTITUTED;
+	return named ? FATE_RESTORED : FATE_SPARED;
 }
 
 /* Replaces `spec` with the service's spec as it is. Returns whether they differ. */
-static bool service_spare(struct stack_change *x, struct service_spec *spec)
+static bool service_spare(struct stack_change *x, const struct stack_conclusion *c,
+			  struct service_spec *spec)
 {
 	const struct service *s = stack_service_before(x, spec->name);
 	bool differs = !stack_service_has_spec(x->control->view, &s->spec, spec);
 
+	if (differs && !stack_service_was_good(c, spec->name))
+		stack_note_add(x, KIND_SERVICE, spec->name, NULL, 0,
+			       "service %s had not succeeded in version %" PRIu64
+			       " of the stack, so it stays as it is",
+			       spec->name, x->target->number);
 	strmap_set(&x->rollback.spared, spec->name, "");
 	table_done(&service_spec_table, spec);
 	stack_service_declared(x->control->view, s, spec);
@@ -187,8 +199,8 @@ static void service_substitute(struct stack_change *x, struct service_spec *spec
 
 	stack_note_add(x, KIND_SERVICE, spec->name, NULL, 0,
 		       "service %s had not succeeded in version %" PRIu64
-		       " of the stack, so it returns to its own version %" PRIu64,
-		       spec->name, x->target->number, good->origin.number);
+		       " of the stack, so it returns to the last settings that did",
+		       spec->name, x->target->number);
 	strmap_set(&x->rollback.substituted, spec->name, "");
 	was.spec.mode = spec->mode;
 	stack_service_declared(x->control->view, &was, &declared);
@@ -207,13 +219,61 @@ static void content_compose(struct stack_change *x, const struct stack_conclusio
 		enum service_fate fate = service_fate(x, c, spec);
 
 		if (fate == FATE_SPARED)
-			differs |= service_spare(x, spec);
+			differs |= service_spare(x, c, spec);
 		if (fate == FATE_SUBSTITUTED)
 			service_substitute(x, spec);
 	}
 	if (differs || x->rollback.substituted.n) {
 		free(content->source.p);
 		content->source = (struct bytes){0};
+	}
+}
+
+/* Returns whether a service or config of `v` contains the secret's value, less a final newline. */
+static bool version_has_value(const struct stack_version *v, const struct secret *secret)
+{
+	const struct bytes *data = &secret->spec.data;
+	struct stack_content content = v->content; /* shallow copy */
+	auto_buf bytes = BUF_INIT(SIZE_MAX / 2);   /* the version's size bounds it */
+	size_t n = data->n;
+
+	while (n && data->p[n - 1] <= ' ')
+		n--;
+	content.source = (struct bytes){0};
+	return tlv_write(&stack_content_table, &content, &bytes) == 0 && n &&
+	       memmem(bytes.p, bytes.len, data->p, n);
+}
+
+/*
+ * Reports the secrets of a followed stack's variables that have been rotated since the target. If
+ * the specs contain such a value, a rollback cannot keep it.
+ */
+static void variables_check(struct stack_change *x)
+{
+	const struct store *view = x->control->view;
+	const char *stack = x->request->name;
+	const struct stack_follow *f = store_follow(view, stack);
+
+	if (!f || (x->target->commit && !x->target->commit->secrets))
+		return;
+	LIST_EACH (v, &f->spec.secret_variables) {
+		const struct secret *s =
+			(const struct secret *)store_named(view, KIND_SECRET, v->value);
+		bool loses;
+
+		if (!s || s->o.version.index <= stack_version_index(x->target))
+			continue;
+		loses = !x->rollback.restores_secrets &&
+			access_sees(x->control->token, view, &s->o) &&
+			version_has_value(stack_version_deployed(view, stack), s) &&
+			!version_has_value(x->target, s);
+		stack_note_add(
+			x, KIND_STACK, stack, NULL, loses ? -EINVAL : 0,
+			"secret %s has changed since that version, whose services keep their "
+			"earlier value of the variable %s, if they had one; %s",
+			v->value, v->key,
+			loses ? "revert the commits instead, or pass --restore-secrets"
+			      : "if that is no longer valid, revert the commits instead");
 	}
 }
 
@@ -226,6 +286,7 @@ void stack_target_take(struct stack_change *x)
 
 	stack_version_conclude(x->control->view, stack, v, NULL, &c);
 	content_compose(x, &c);
+	variables_check(x);
 	x->content = &x->rollback.content;
 	x->result->restores = current && v->restores ? v->restores : v->number;
 	if (x->request->to_version && c.result >= STACK_FAILED)

@@ -11,6 +11,7 @@
 #include "manager/control/control_stack_impl.h"
 #include "manager/rules/stack_amendment.h"
 #include "model/swarm/author.h"
+#include "model/swarm/deployment.h"
 
 static void copy_without_data(struct secret_spec *to, const struct secret_spec *from)
 {
@@ -33,8 +34,14 @@ static void version_content_fill(const struct stack_change *x, struct stack_vers
 	LIST_EACH (spec, &x->content->secrets)
 		copy_without_data(LIST_ADD(&v->content.secrets), spec);
 	LIST_EACH (spec, &x->content->services) {
-		s = stack_visible(x, KIND_SERVICE, spec->name);
-		stack_service_declared(x->view, s, LIST_ADD(&v->content.services));
+		struct service_spec *declared = LIST_ADD(&v->content.services);
+
+		stack_service_declared(x->view, stack_visible(x, KIND_SERVICE, spec->name),
+				       declared);
+		if (x->target) { /* the service has kept its scale, but the source has this one */
+			table_done(&service_mode_table, &declared->mode);
+			table_copy(&service_mode_table, &declared->mode, &spec->mode);
+		}
 		(void)strset_add(&listed, spec->name, strlen(spec->name));
 	}
 	stack_members_start(&w, x->view, KIND_SERVICE, x->request->name);
@@ -63,6 +70,13 @@ static void version_content_limit(struct stack_change *x, struct stack_content *
 		x->request->name, LIMIT_STACK_VERSION >> 10);
 }
 
+/* Returns whether the result of the last version is stored already. See record_conclude(). */
+static bool record_is_concluded(const struct stack_record *record)
+{
+	return record->conclusions.n &&
+	       record->conclusions.v[record->conclusions.n - 1].number == record->current;
+}
+
 /*
  * New credentials, a retry and a corrected scale must not push versions out of the history. A
  * commit without a version is reported as unchanged, so it gets one whatever it changes.
@@ -84,7 +98,8 @@ static bool version_is_new(const struct stack_change *x, const struct stack_vers
 	if (x->target && x->target != current)
 		return writes || (result >= STACK_FAILED && current->restores != x->target->number);
 	return (writes && result <= STACK_UNKNOWN && r->rollback_on_failure) ||
-	       (x->result->changed && stack_is_amended(view, r->name));
+	       (x->result->changed && (stack_is_amended(view, r->name) ||
+				       record_is_concluded(store_stack(view, r->name))));
 }
 
 const struct stack_version *stack_failure_repeated(const struct stack_change *x)
@@ -247,38 +262,25 @@ int control_stack_disarm(struct control *c, const struct control_request *r, str
 }
 
 /*
- * Returns whether the running service `s` belongs into the adopted version. One that `current` does
- * not list is left out, unless another client has added it and the request now deploys over it.
+ * Returns whether `v`, which has the running services and is no amendment, is worth storing: it has
+ * a service that `current` lacks, or lacks one that the request does not bring back either.
  */
-static bool service_is_adopted(const struct stack_change *x, const struct stack_version *current,
-			       const struct strset *listed, const struct service *s)
-{
-	return !current || strset_has(listed, s->spec.name, strlen(s->spec.name)) ||
-	       (!strs_has(&current->unlisted, s->spec.name) &&
-		stack_visible(x, KIND_SERVICE, s->spec.name) != s);
-}
-
-/* Returns whether `v`, which has the running services and is no amendment, is worth storing. */
 static bool adoption_is_due(const struct stack_change *x, const struct stack_version *current,
 			    const struct stack_version *v)
 {
-	const struct store *view = x->control->view;
-	bool differs = current && v->content.services.n != current->content.services.n;
+	size_t running = 0;
 
-	if (!current)
-		return true;
-	if (x->target || stack_version_result(view, x->request->name, current) > STACK_UNKNOWN)
+	if (x->target)
 		return false;
-	LIST_EACH (spec, &current->content.services) {
-		const struct service *s = stack_service_before(x, spec->name);
-		struct service_spec declared = {0};
+	for (size_t i = 0; current && i < current->content.services.n; i++) {
+		const char *name = current->content.services.v[i].name;
 
-		if (s)
-			stack_service_declared(view, s, &declared);
-		differs = differs || !table_equal(&service_spec_table, spec, &declared);
-		table_done(&service_spec_table, &declared);
+		if (stack_service_before(x, name))
+			running++;
+		else if (!stack_visible(x, KIND_SERVICE, name))
+			return true;
 	}
-	return differs;
+	return v->content.services.n > running;
 }
 
 /* Returns whether the content fits into `limit` bytes, if need be without its source. */
@@ -301,19 +303,11 @@ static struct stack_version *version_adopt(struct stack_change *x,
 	const struct store *before = x->control->view;
 	const char *stack = x->request->name;
 	auto_strset listed = {0};
-	auto_strset adopted = {0};
-	const struct service *s;
 	struct stack_version *v;
-	struct store_search w;
 	bool due;
 
-	if (current)
-		stack_service_names_add(&current->content, &listed);
-	stack_members_start(&w, before, KIND_SERVICE, stack);
-	while ((s = stack_members_next(&w, stack)))
-		if (service_is_adopted(x, current, &listed, s))
-			(void)strset_add(&adopted, s->spec.name, strlen(s->spec.name));
-	v = stack_running_version_new(before, stack, &adopted, x->control->now_ns);
+	stack_service_names_add(x->content, &listed);
+	v = stack_running_version_new(before, stack, &listed, x->control->now_ns);
 	due = v->content.services.n &&
 	      (stack_amendment_describe(before, stack, v) || adoption_is_due(x, current, v));
 	if (due && content_shrink(&v->content, LIMIT_STACK_VERSION))
@@ -382,7 +376,10 @@ void stack_version_record(struct stack_change *x)
 	version_content_fill(x, &wanted);
 	version_content_limit(x, &wanted.content);
 	if (!version_is_new(x, current, &wanted.content)) {
-		x->result->version = current->number;
+		/* A guard and a commit refer to the stored version. */
+		x->result->version = current->number + (!x->request->rollback_on_failure &&
+							!x->request->commit &&
+							stack_is_amended(x->control->view, stack));
 		record_retry(x, current);
 		stack_unchanged_report(x, current);
 		/* A moved tag would need a version, so the leader checks before it writes. */
@@ -420,41 +417,79 @@ void stack_version_record(struct stack_change *x)
 }
 
 /*
- * Stores the stack's amendment, if it has one that fits beside the `used` bytes of the request. A
- * guarded version stays the current one until its result is known.
+ * Stores the result of `v`, the record's last version, if `leaving` was not good in it. The result
+ * is derived from the service's history, without which the version would count as good. Returns
+ * whether it has changed the record.
  */
-static void amendment_store(struct control *c, const char *stack, size_t used)
+static bool record_conclude(const struct store *view, struct stack_record *record,
+			    const struct stack_version *v, const struct service *leaving)
 {
-	struct stack_version *v;
+	struct stack_conclusion c;
 
-	if (store_stack(c->view, stack)->guard || used >= LIMIT_STACK_VERSION ||
-	    control_feature_check(c->view, FEATURE_AMENDMENTS, "", NULL) < 0 ||
-	    !(v = stack_amendment_new(c->view, stack)))
-		return;
-	if (!content_shrink(&v->content, LIMIT_STACK_VERSION - used)) {
-		object_free(&v->o);
-		return;
+	if (record_is_concluded(record))
+		return false;
+	stack_version_conclude(view, record->o.id, v, NULL, &c);
+	if (!strmap_get(&c.unproven, leaving->spec.name) || service_is_untried(leaving)) {
+		table_done(&stack_conclusion_table, &c);
+		return false;
 	}
-	version_store(c, stack, stack_version_find(c->view, stack, 0), v);
-	record_write(c, c, record_advance(c, stack, NULL, v), v->amends);
+	if (c.result > STACK_UNKNOWN)
+		c.result = MAX_OF(c.result, STACK_SUPERSEDED);
+	*LIST_ADD(&record->conclusions) = c;
+	table_free(&caller_table, TAKE_PTR(record->guard)); /* it would bring the service back */
+	return true;
 }
 
-/* Returns the stack whose amendment must be stored before `change` is applied, or NULL. */
-static const char *change_ends_amendment(const struct control *c, const struct change *change)
+/*
+ * Stores the stack's amendment, if it has one that fits beside the `used` bytes of the request. A
+ * guarded version stays the last one until its result is known. `leaving` is the service that the
+ * request takes out of the stack, or NULL.
+ */
+static void amendment_store(struct control *c, const char *stack, const struct service *leaving,
+			    size_t used)
 {
-	const struct service_version *replaced = (const struct service_version *)change->object;
-	const struct service *old, *s;
+	const struct stack_record *old = store_stack(c->view, stack);
+	const struct stack_version *last = stack_version_find(c->view, stack, 0);
+	struct stack_version *v = NULL;
+	struct stack_record *record;
+
+	if (!last || control_feature_check(c->view, FEATURE_AMENDMENTS, "", NULL) < 0)
+		return;
+	if (!old->guard && used < LIMIT_STACK_VERSION)
+		v = stack_amendment_new(c->view, stack);
+	if (v && !content_shrink(&v->content, LIMIT_STACK_VERSION - used))
+		object_free(&TAKE_PTR(v)->o);
+	record = v ? record_advance(c, stack, NULL, v) : object_clone(&old->o);
+	if (!(leaving && record_conclude(c->view, record, v ? v : last, leaving)) && !v) {
+		object_free(&record->o);
+		return;
+	}
+	if (v)
+		version_store(c, stack, last, v);
+	record_write(c, c, record, stack_version_deployed(c->view, stack)->number);
+}
+
+/*
+ * Returns the stack whose amendment must be stored before `change` is applied, or NULL. Sets
+ * `ret_leaving` if the change takes a service out of it.
+ */
+static const char *change_ends_amendment(const struct control *c, const struct change *change,
+					 const struct service **ret_leaving)
+{
+	const struct service *s = (const struct service *)change->object, *old;
 	const char *stack;
 
-	if (change->kind != KIND_SERVICE_VERSION || change->op != CHANGE_CREATE)
+	if (change->kind != KIND_SERVICE || !s)
 		return NULL;
-	old = store_service(c->view, replaced->service);
-	stack = old ? stack_of_member(&old->o) : NULL;
+	old = store_service(c->view, s->o.id);
+	stack = stack_of_member(old ? &old->o : &s->o);
 	if (!stack || !store_stack(c->view, stack))
 		return NULL;
-	s = (const struct service *)c->out->v[changes_find(c->out, KIND_SERVICE, old->o.id)].object;
-	/* A service that leaves its stack may take the record with it. */
-	if (!str_same(stack_of_member(&s->o), stack))
+	if (old && !str_same(stack_of_member(&s->o), stack)) {
+		*ret_leaving = old; /* the last member takes the record with it */
+		return stack_has_members(c->view, stack, &old->o) ? stack : NULL;
+	}
+	if (!s->origin || (old && service_version_number(old) == service_version_number(s)))
 		return NULL;
 	return stack_amendment_continues(c->view, stack, old, s->origin) ? NULL : stack;
 }
@@ -462,17 +497,18 @@ static const char *change_ends_amendment(const struct control *c, const struct c
 /* Stores an amendment before the changes from index `from` on replace it. */
 static void amendment_check(struct control *c, size_t from)
 {
+	const struct service *leaving = NULL;
 	const char *stack = NULL;
 	size_t used = 0;
 
 	for (size_t i = from; i < c->out->n; i++) {
 		if (c->out->v[i].kind == KIND_TASK)
 			return;
-		stack = stack ? stack : change_ends_amendment(c, &c->out->v[i]);
+		stack = stack ? stack : change_ends_amendment(c, &c->out->v[i], &leaving);
 		used += c->out->v[i].bytes;
 	}
 	if (stack)
-		amendment_store(c, stack, used);
+		amendment_store(c, stack, leaving, used);
 }
 
 void stack_record_delete(struct control *c, const char *stack)

@@ -162,6 +162,13 @@ static void history_reap(struct controller_reaper *c, struct controller_step *st
 	}
 }
 
+/* Returns the last good template. An untried version falls back to the one before it. */
+static uint64_t kept_good_template(const struct service *svc)
+{
+	return service_is_untried(svc) ? svc->deployment->good_template
+				       : service_good_template(svc);
+}
+
 static void template_reap(struct controller_step *step, const char *id)
 {
 	const struct template *t =
@@ -170,7 +177,7 @@ static void template_reap(struct controller_step *step, const char *id)
 
 	if (!t || (svc && (svc->template_version == t->template_version ||
 			   service_regular_template(svc) == t->template_version ||
-			   service_good_template(svc) == t->template_version)))
+			   kept_good_template(svc) == t->template_version)))
 		return;
 	if (!store_template_users(step->store, t->service, t->template_version))
 		changes_delete(step->out, &t->o);
@@ -389,9 +396,9 @@ static void reaper_service_event(struct controller *controller, const struct sto
 		template_id(old->o.id, service_regular_template(old), key);
 		(void)idset_add(&c->templates, key);
 	}
-	if (old && service_good_template(old) &&
-	    (!cur || service_good_template(old) != service_good_template(cur))) {
-		template_id(old->o.id, service_good_template(old), key);
+	if (old && kept_good_template(old) &&
+	    (!cur || kept_good_template(old) != kept_good_template(cur))) {
+		template_id(old->o.id, kept_good_template(old), key);
 		(void)idset_add(&c->templates, key);
 	}
 	if (old && (!cur || old->template_version != cur->template_version)) {

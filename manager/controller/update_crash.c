@@ -36,11 +36,16 @@ static bool task_was_lost(const struct position_context *ctx, const struct slot 
 {
 	const struct task *t = slot_task(slot, i);
 	const struct node *n = store_node(ctx->store, str_or_empty(t->node));
-	const struct task *next = i + 1 < slot->n ? slot_task(slot, i + 1) : NULL;
 
-	/* A relocation exists beside a task that still serves. */
-	if (next && !next->relocation && next->o.created < task_ended_ns(t))
-		return true;
+	for (size_t k = i + 1; k < slot->n; k++) {
+		const struct task *next = slot_task(slot, k);
+
+		/* A relocation exists beside a task that still serves, and so did a withdrawn one.
+		 */
+		if (!next->relocation && next->o.created < task_ended_ns(t) &&
+		    (task_is_wanted(next) || next->o.updated >= task_ended_ns(t)))
+			return true;
+	}
 	return n && service_protection(ctx->store, ctx->svc).automatic &&
 	       task_ended_ns(t) < n->o.updated + GAP_REPORT_NS;
 }
@@ -62,7 +67,7 @@ const struct task *crash_find(const struct position_context *ctx, const struct s
 		const struct task *t = slot_task(slot, i);
 
 		if (t->template_version != svc->template_version || t->desired == TASK_REMOVE ||
-		    (t->update && t->update->failed))
+		    (t->update && t->update->failed >= since))
 			continue;
 		if (t->status.state == TASK_FAILED && task_has_finished(t) &&
 		    task_ended_ns(t) >= since && !task_was_lost(ctx, slot, i))

@@ -16,6 +16,7 @@
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_good.h"
+#include "manager/rules/service_history.h"
 #include "manager/rules/service_targets.h"
 #include "model/swarm/status_codes.h"
 #include "scheduler/scheduler.h"
@@ -78,13 +79,17 @@ static void run_roll_back(struct update_step *s, const char *cause, const char *
 /* Checks that the service can return to its last good version, or else to its previous spec. */
 static int roll_back_check(const struct update_step *s, struct err *e)
 {
+	const struct service_version *was =
+		service_version_find(s->step->store, s->u->id, service_version_number(s->svc) - 1);
 	struct service *staged = object_clone(&s->svc->o);
 	int rc = 0;
 
-	/* Its previous spec would be a version that has failed. */
-	if (!service_good_stage(s->step->store, staged) && !service_route_can_roll_back(s->svc) &&
-	    service_good_template(s->svc) == s->svc->template_version)
-		rc = err_set(e, -ENOENT, "this is its last good version");
+	if (!service_good_stage(s->step->store, staged) && !service_route_can_roll_back(s->svc)) {
+		if (service_good_template(s->svc) == s->svc->template_version)
+			rc = err_set(e, -ENOENT, "this is its last good version");
+		else if (was && (was->message || was->untried))
+			rc = err_set(e, -ENOENT, "its previous version has never served");
+	}
 	if (rc == 0)
 		rc = service_rollback_check(s->step->store, staged, e);
 	if (rc == 0)

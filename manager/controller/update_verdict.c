@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/limits/network/route_health.h"
 #include "manager/rules/service_depends.h"
+#include "manager/rules/service_history.h"
 #include "manager/rules/service_targets.h"
 #include "model/problem/reason.h"
 #include "model/service/depends.h"
@@ -404,6 +405,19 @@ static void route_fail(struct update_step *s)
 		update_fail(s, cause);
 }
 
+/* Returns true if the deployment keeps the good tasks, or restores a version that has served. */
+static bool version_served_before(const struct update_step *s)
+{
+	const struct service_version *restored =
+		s->svc->origin
+			? service_version_find(s->step->store, s->u->id, s->svc->origin->restores)
+			: NULL;
+
+	return s->svc->deployment->good_template == s->svc->template_version ||
+	       (restored && !restored->untried &&
+		service_version_result(restored) == STACK_SUCCEEDED);
+}
+
 void verdict_advance(struct update_step *s)
 {
 	const struct deployment *d = s->svc->deployment;
@@ -413,8 +427,10 @@ void verdict_advance(struct update_step *s)
 	auto_free char *failure = NULL;
 
 	if (over && !d->rolled_back && ready == desired && !r->lagging.head &&
-	    update_is_due(s, r->stable_at) && route_is_checked(s, NULL))
+	    update_is_due(s, r->stable_at) && route_is_checked(s, NULL)) {
 		deployment_finish(update_edit(s), DEPLOYMENT_SUCCEEDED, s->step->now_ns);
+		s->edit->deployment->untried = !desired && !version_served_before(s);
+	}
 	if (s->edit || (d->state != DEPLOYMENT_PROGRESSING && !d->rolled_back))
 		return;
 	failure = service_depends_failure(s->step->store, s->svc);

@@ -89,6 +89,11 @@ int leader_level_check(const struct store *s, const char *leader, const struct c
 	    (r->to_good || (r->op == CONTROL_STACK_ROLLBACK && r->stack && !r->stack->to_version)))
 		*ret_warning = "the leader's version of Shoal knows no last good version, so this "
 			       "returns to the previous one, even if that has failed";
+	else if (level < FEATURE_DATA_DEFAULTS &&
+		 (r->rollback || r->to_version || r->op == CONTROL_STACK_ROLLBACK))
+		*ret_warning =
+			"the leader runs an older version of Shoal, so this may restore earlier "
+			"values of secrets and numbers of replicas too";
 	if (use.level <= level)
 		return 0;
 	return err_set(e, -EINVAL,

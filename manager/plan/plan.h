@@ -32,6 +32,11 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 int plan_request_all(struct plan *p, struct plan_request *request, struct err *e);
 /* Returns the result of a request for a whole stack, or NULL. Run the plan only without errors. */
 const struct stack_result *plan_stack_result(const struct plan *p);
+/*
+ * Adds the IDs of the images that the requests give to services with tasks, and that no registry is
+ * known to have. The value of each is the name of such a service.
+ */
+void plan_local_images(const struct plan *p, struct strmap *ret);
 /* Runs the plan incrementally on the event loop. Calls `done` once, after this has returned. */
 void plan_run(struct plan *p, const struct world *world, void (*done)(void *arg), void *arg);
 /* Does one unit of work. Returns false when the plan is finished. */

@@ -11,6 +11,7 @@
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/stack_amendment.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/spec_diff.h"
 
@@ -151,9 +152,10 @@ static const char *action_of(const struct service *old, const struct service *cu
 	return old->spec_version == cur->spec_version ? "none" : "update";
 }
 
-/* Returns the number of a version with the build of `to` that a rollback has replaced, or 0. */
-static uint64_t rejected_version(const struct plan *p, const struct service_version *from,
-				 const struct service_version *to)
+/* Returns a version with the build of `to` that a rollback has replaced, or NULL. */
+static const struct service_version *rejected_version(const struct plan *p,
+						      const struct service_version *from,
+						      const struct service_version *to)
 {
 	const char *image = str_or_empty(to->image);
 	const struct service_version *v;
@@ -161,16 +163,31 @@ static uint64_t rejected_version(const struct plan *p, const struct service_vers
 
 	if (strcmp(str_or_empty(from->image), image) == 0 &&
 	    !image_pins_differ(&from->images, &to->images))
-		return 0;
+		return NULL;
 	for (uint64_t n = from->origin.number - 1;
 	     (v = service_version_find(p->before, from->service, n)); n--) {
 		if (strcmp(str_or_empty(v->image), image) == 0 &&
 		    (v->images.all.n || !to->images.all.n) &&
 		    !image_pins_differ(&v->images, &to->images))
-			return rejected ? n : 0;
+			return rejected ? v : NULL;
 		rejected = version_is_rollback(&v->origin);
 	}
-	return 0;
+	return NULL;
+}
+
+/* Warns of a return to the image of `v`. A stack's service is told the stack's number for it. */
+static void rejected_warn(const struct plan *p, const struct service *s,
+			  const struct service_version *v, struct strs *warnings)
+{
+	const char *stack = stack_of_member(&s->o);
+	uint64_t n = stack_version_number_of(p->before, s, &v->origin);
+	auto_free char *which = n        ? xasprintf("version %" PRIu64 " of stack %s", n, stack)
+				: !stack ? xasprintf("its version %" PRIu64, v->origin.number)
+					 : xstrdup("an earlier version");
+
+	*LIST_ADD(warnings) =
+		xasprintf("service %s returns to the image of %s, which was rolled back",
+			  s->spec.name, which);
 }
 
 static void changes_report(const struct plan *p, const struct service *old, const char *id,
@@ -188,10 +205,7 @@ static void changes_report(const struct plan *p, const struct service *old, cons
 		spec_diff_pins(&from.images, &to.images, &ret->changes);
 	}
 	if (old && rejected_version(p, &from, &to))
-		*LIST_ADD(warnings) =
-			xasprintf("service %s returns to the image of its version %" PRIu64
-				  ", which was rolled back",
-				  old->spec.name, rejected_version(p, &from, &to));
+		rejected_warn(p, old, rejected_version(p, &from, &to), warnings);
 	if (!to.images.all.n && strcmp(str_or_empty(from.image), str_or_empty(to.image)) != 0)
 		str_set(&ret->image, to.image);
 }
@@ -215,6 +229,22 @@ static void service_report(const struct plan *p, const char *id, struct plan_rep
 	tasks_report(p, false, id, row, remaining, &ret->truncated);
 	withdrawn_report(p, id, row);
 	tasks_report(p, true, id, row, remaining, &ret->truncated);
+}
+
+void plan_local_images(const struct plan *p, struct strmap *ret)
+{
+	STRS_EACH (id, &p->services) {
+		const struct service *old = store_service(p->before, id);
+		const struct service *s = store_service(p->store, id);
+		const struct template *t =
+			s ? store_template(p->store, id, s->template_version) : NULL;
+
+		if (t && (!old || old->template_version != s->template_version) &&
+		    (s->spec.mode.global || service_replicas(&s->spec)))
+			LIST_EACH (pin, &t->images.all)
+				if (pin->id && !pin->digest)
+					strmap_set(ret, pin->id, s->spec.name);
+	}
 }
 
 void plan_report_make(const struct plan *p, struct plan_report *ret)

@@ -70,16 +70,19 @@ void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *
 	replicas_set(spec, autoscale_clamp(&a, n));
 }
 
-void service_autoscale_keep(struct service *s, struct service_spec *to)
+void service_scale_keep(struct service *s, struct service_spec *to)
 {
-	uint64_t n = service_replicas(to);
+	uint64_t n = service_replicas(&s->spec);
 	struct autoscale a;
 
+	if ((to->mode.replicated && s->spec.mode.replicated) ||
+	    (to->mode.replicated_job && s->spec.mode.replicated_job)) {
+		table_done(&service_mode_table, &to->mode);
+		table_copy(&service_mode_table, &to->mode, &s->spec.mode);
+	}
 	if (!scaled(s, to, &a))
 		return;
 	if (!s->autoscale)
 		requested_set(s, n); /* the rollback turns autoscaling back on */
-	else
-		n = service_replicas(&s->spec);
 	replicas_set(to, autoscale_clamp(&a, n));
 }

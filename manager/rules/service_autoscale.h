@@ -15,5 +15,5 @@
  */
 void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *spec,
 			   struct strs *warnings);
-/* Adjusts `to`, the target of a rollback, so that an autoscaled `s` keeps its replica count. */
-void service_autoscale_keep(struct service *s, struct service_spec *to);
+/* Gives `to`, the target of a rollback, the scale of `s`, within its own range for autoscaling. */
+void service_scale_keep(struct service *s, struct service_spec *to);

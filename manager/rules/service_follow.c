@@ -224,8 +224,8 @@ static bool service_is_idle(const struct store *view, const struct service *s)
 		return !service_may_be_converting(view, s);
 	if (service_awaits_migration(view, s))
 		return true;
-	return live && !update_is_open(s->update_status) &&
-	       (!d || d->state >= DEPLOYMENT_SUCCEEDED) &&
+	return (live || (d && d->state == DEPLOYMENT_FAILED)) &&
+	       !update_is_open(s->update_status) && (!d || d->state >= DEPLOYMENT_SUCCEEDED) &&
 	       (!service_is_held(s) || (d && d->state == DEPLOYMENT_FAILED));
 }
 

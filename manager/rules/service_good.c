@@ -15,13 +15,26 @@ bool service_is_ready(const struct store *view, const struct service *s)
 	       n.wanted == store_service_counts(view, s->o.id).wanted;
 }
 
+/* Returns whether a task of the service has failed. One that crashes is ready now and then. */
+static bool service_has_crashed(const struct store *view, const struct service *s)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, view, s->o.id); (t = store_walk_next(&w));)
+		if (t->template_version == s->template_version && t->status.state == TASK_FAILED)
+			return true;
+	return false;
+}
+
 struct good_version service_last_good(const struct store *view, const struct service *s)
 {
 	const struct deployment *d = service_deployment(s);
 	bool is_first = d && d->state == DEPLOYMENT_PROGRESSING && !d->good_template &&
 			!update_is_open(s->update_status);
 
-	if (service_is_good(s) || (is_first && service_is_ready(view, s)))
+	if ((service_is_good(s) && !service_is_untried(s)) ||
+	    (is_first && service_is_ready(view, s) && !service_has_crashed(view, s)))
 		return (struct good_version){service_version_number(s), s->template_version};
 	return d ? (struct good_version){d->good_version, d->good_template}
 		 : (struct good_version){0};

@@ -18,7 +18,8 @@ bool service_is_ready(const struct store *view, const struct service *s);
 /*
  * Decides the last good version for a change that replaces the current one. The new deployment
  * stores the decision, and the service's history and its stack take it from there. A first version
- * that is ready counts, although its monitor period has not ended.
+ * that is ready and has not crashed counts, although its monitor period has not ended. One that has
+ * never had a task does not.
  */
 struct good_version service_last_good(const struct store *view, const struct service *s);
 

@@ -57,6 +57,7 @@ void service_version_current(const struct store *view, const struct service *s,
 					.origin = version_origin_borrow(s, t),
 					.spec = (struct service_spec *)(uintptr_t)&s->spec};
 	ret->result = (char *)(uintptr_t)version_result(s, &ret->message);
+	ret->untried = service_is_untried(s);
 	if (s->spec.task.container)
 		ret->image = s->spec.task.container->image;
 	if (t)
@@ -110,7 +111,7 @@ bool service_version_is_undone_by(const struct service_version *v,
 
 static bool version_is_good(const struct service_version *v)
 {
-	return v->spec && v->result && service_version_result(v) == STACK_SUCCEEDED;
+	return v->spec && v->result && !v->untried && service_version_result(v) == STACK_SUCCEEDED;
 }
 
 const struct service_version *service_version_good(const struct store *view,
@@ -326,6 +327,7 @@ static struct service_version *version_make(const struct service_version *was, i
 	v->service = xstrdup(was->service);
 	table_copy(&version_origin_table, &v->origin, &was->origin);
 	str_set(&v->image, was->image);
+	v->untried = was->untried;
 	if (tlv_write(&service_spec_table, &spec, &bytes) == 0)
 		v->spec = table_dup(&service_spec_table, &spec);
 	return v;

@@ -57,7 +57,7 @@ bool service_version_is_undone_by(const struct service_version *v,
 /* Returns a replaced version, or NULL. */
 const struct service_version *service_version_find(const struct store *view, const char *service,
 						   uint64_t number);
-/* Returns the latest replaced version that has succeeded and has its spec, or NULL. */
+/* Returns the latest replaced version that has succeeded with tasks and has its spec, or NULL. */
 const struct service_version *service_version_good(const struct store *view,
 						   const struct service *s);
 /*

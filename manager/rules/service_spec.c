@@ -13,6 +13,7 @@
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_good.h"
+#include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_ports.h"
 #include "manager/rules/port_restrictions.h"
@@ -171,17 +172,6 @@ static bool service_takes_canaries(const struct service *s)
 	return (s->spec.mode.global || service_replicas(&s->spec)) && !service_excludes_canaries(s);
 }
 
-/* Makes a rollback keep a replica count that was set during the update. */
-static void previous_scale(struct service *s, uint64_t replicas)
-{
-	struct replicated_mode *mode = s->previous_spec->mode.replicated;
-
-	if (replicas == service_replicas(&s->spec))
-		return;
-	free(mode->replicas);
-	mode->replicas = xmemdup(&replicas, sizeof replicas);
-}
-
 static bool change_only_scales(const struct service *s, const struct service_spec *spec)
 {
 	struct service_spec rest = *spec; /* shallow copy */
@@ -218,7 +208,6 @@ enum change_class {
 /* What a rollback returns to after the change. It is stored as the previous spec. */
 enum rollback_target {
 	ROLLBACK_UNCHANGED,
-	ROLLBACK_RESCALED,     /* the same spec as before, with the new replica count */
 	ROLLBACK_TO_REPLACED,  /* the spec that the change replaces */
 	ROLLBACK_TO_LAST_GOOD, /* the last good version */
 };
@@ -290,24 +279,19 @@ static enum rollback_target rollback_target_choose(const struct service *s,
 
 	if (change == CHANGE_CANARIES_BESIDE_GOOD)
 		return ROLLBACK_TO_LAST_GOOD;
-	if (change_continues_canaries(s, spec))
-		return tasks_are_equal(&s->spec, spec) ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
-	if (update_continues || route_has_failed(s))
-		return change_only_scales(s, spec) ? ROLLBACK_RESCALED : ROLLBACK_UNCHANGED;
-	return table_equal(&service_spec_table, &s->spec, spec) ? ROLLBACK_UNCHANGED
-								: ROLLBACK_TO_REPLACED;
+	if (change_continues_canaries(s, spec) || update_continues || route_has_failed(s) ||
+	    table_equal(&service_spec_table, &s->spec, spec))
+		return ROLLBACK_UNCHANGED;
+	return ROLLBACK_TO_REPLACED;
 }
 
-/* Updates the previous spec. Call it before `spec` replaces the current one. */
+/* Updates the previous spec. Call it before the current one is replaced. */
 static void rollback_target_set(const struct store *view, struct service *s,
-				const struct service_spec *spec, enum rollback_target target)
+				enum rollback_target target)
 {
 	previous_reset_remember(s);
 	switch (target) {
 	case ROLLBACK_UNCHANGED:
-		break;
-	case ROLLBACK_RESCALED:
-		previous_scale(s, service_replicas(spec));
 		break;
 	case ROLLBACK_TO_REPLACED:
 		table_free(&service_spec_table, s->previous_spec);
@@ -330,11 +314,15 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 								    ? good.template
 								    : service_regular_template(s)};
 
-	rollback_target_set(view, s, spec, rollback_target_choose(s, spec, change));
+	rollback_target_set(view, s, rollback_target_choose(s, spec, change));
 	spec_set(s, spec, NULL, view, now_ns, out);
 	switch (change) {
 	case CHANGE_IN_PLACE:
 		service_update_forget(s);
+		if (service_is_untried(s) && service_replicas(spec)) {
+			deployment_finish(s, DEPLOYMENT_PROGRESSING, 0);
+			deployment_progress(s->deployment, 0, now_ns);
+		}
 		break;
 	case CHANGE_PROMOTES:
 		service_update_forget(s);
@@ -396,7 +384,9 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
 		service_images_save(view, s, &s->previous_images);
 	}
-	service_autoscale_keep(s, to);
+	/* Docker's rollback undoes a change of only the scale. */
+	if (s->autoscale || !service_version_specs_equal(&s->spec, to))
+		service_scale_keep(s, to);
 	service_sticky_keep(s, to);
 	canary_labels_keep(s, to);
 	(void)service_protection_keep(s, to);

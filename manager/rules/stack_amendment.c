@@ -15,52 +15,64 @@
 #include "model/proxy/route.h"
 #include "model/swarm/deployment.h"
 
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
+
 /* ---- Finding the changes ---- */
 
-/* Returns the service `name` if it has got a version since `v`, which is put into `ret_current`. */
-static const struct service *service_updated_since(const struct store *s, const char *stack,
-						   const struct stack_version *v, const char *name,
-						   struct service_version *ret_current)
+/*
+ * Returns whether the stack's version `v` lists the service, or Docker's `stack deploy` has added
+ * it since. One that was created by hand is in no version, until a deployment lists it.
+ */
+static bool service_is_versioned(const struct stack_version *v, const struct service *service)
 {
-	const struct service *service = stack_service_find(s, stack, name);
+	return stack_version_spec(v, service->spec.name) ||
+	       (strmap_get(&service->spec.labels, STACK_IMAGE_LABEL) &&
+		!strs_has(&v->unlisted, service->spec.name));
+}
 
-	if (!service)
-		return NULL;
+/* Returns whether such a service has got a version since `v`, which is put into `ret_current`. */
+static bool service_is_updated(const struct store *s, const char *stack,
+			       const struct stack_version *v, const struct service *service,
+			       struct service_version *ret_current)
+{
 	service_version_current(s, service, ret_current);
-	return stack_version_includes(store_stack(s, stack), v, &ret_current->origin) ? NULL
-										      : service;
+	return !stack_version_includes(store_stack(s, stack), v, &ret_current->origin) &&
+	       service_is_versioned(v, service);
 }
 
 /*
- * Returns the service `spec` of the current version `v` if it is a part of the amendment. So is one
- * that was changed and rolled back, because a rollback of the stack must then go no further.
+ * Returns whether the service is a part of the amendment of the stored version `v`. So is one that
+ * was changed and rolled back, because a rollback of the stack must then go no further.
  */
-static const struct service *service_amended(const struct store *s, const char *stack,
-					     const struct stack_version *v,
-					     const struct service_spec *spec,
-					     struct service_version *ret_current)
+static bool service_is_amended(const struct store *s, const char *stack,
+			       const struct stack_version *v, const struct service *service,
+			       struct service_version *ret_current)
 {
-	const struct service *service = service_updated_since(s, stack, v, spec->name, ret_current);
+	const struct service_spec *spec;
 	struct service_version own;
-	bool known = service && stack_service_version(s, stack, v, spec, &own);
+	bool known;
 
-	if (!service || (known && service_version_is_undone_by(&own, ret_current)))
-		return NULL;
-	if (!stack_service_has_spec(s, &service->spec, spec))
-		return service;
-	return known && (image_pins_differ(&own.images, &ret_current->images) ||
-			 version_is_rollback(&ret_current->origin))
-		       ? service
-		       : NULL;
+	if (!service_is_updated(s, stack, v, service, ret_current))
+		return false;
+	spec = stack_version_spec(v, service->spec.name);
+	known = spec && stack_service_version(s, stack, v, spec, &own);
+	if (known && service_version_is_undone_by(&own, ret_current))
+		return false;
+	return !spec || !stack_service_has_spec(s, &service->spec, spec) ||
+	       (known && (image_pins_differ(&own.images, &ret_current->images) ||
+			  version_is_rollback(&ret_current->origin)));
 }
 
 bool stack_is_amended(const struct store *s, const char *stack)
 {
 	const struct stack_version *v = stack_version_find(s, stack, 0);
 	struct service_version current;
+	const struct service *service;
+	struct store_search w;
 
-	for (size_t i = 0; v && i < v->content.services.n; i++)
-		if (service_amended(s, stack, v, &v->content.services.v[i], &current))
+	stack_members_start(&w, s, KIND_SERVICE, stack);
+	while (v && (service = stack_members_next(&w, stack)))
+		if (service_is_amended(s, stack, v, service, &current))
 			return true;
 	return false;
 }
@@ -76,6 +88,7 @@ struct change_survey {
 	struct version_origin latest; /* borrowed; its number is 0 if there is none */
 	uint64_t deployment;          /* the version of the latest that they have begun, or 0 */
 	bool ended;                   /* that deployment has its verdict */
+	bool has_job;
 };
 
 static void survey_add(struct change_survey *all, const struct service *service,
@@ -85,6 +98,7 @@ static void survey_add(struct change_survey *all, const struct service *service,
 
 	if (!all->latest.number || origin_is_later(origin, &all->latest))
 		all->latest = *origin;
+	all->has_job |= service->job != NULL;
 	if (d && d->started >= origin->at && d->version >= all->deployment) {
 		all->deployment = d->version;
 		all->ended = d->state >= DEPLOYMENT_SUCCEEDED;
@@ -96,21 +110,24 @@ bool stack_amendment_continues(const struct store *s, const char *stack, const s
 {
 	const struct stack_version *v = stack_version_find(s, stack, 0);
 	struct change_survey all = {0};
+	struct service_version current;
+	const struct service *service;
+	struct store_search w;
 	bool repeats = false;
 
-	for (size_t i = 0; v && i < v->content.services.n; i++) {
-		const struct service_spec *spec = &v->content.services.v[i];
-		struct service_version current;
-		const struct service *service =
-			service_updated_since(s, stack, v, spec->name, &current);
-
-		repeats |= service == old && service_amended(s, stack, v, spec, &current);
-		if (service)
+	stack_members_start(&w, s, KIND_SERVICE, stack);
+	while (v && (service = stack_members_next(&w, stack))) {
+		repeats |= service == old && service_is_amended(s, stack, v, service, &current);
+		if (service_is_updated(s, stack, v, service, &current))
 			survey_add(&all, service, &current.origin);
 	}
 	/* The update for a moved tag has the index of the earlier request that it completes. */
 	if (!all.latest.number || next->index <= all.latest.index)
 		return true;
+	/* A change of only labels is complete, and no part of a release that follows it. */
+	if (!all.deployment && !all.has_job && old &&
+	    next->template_version != old->template_version)
+		return false;
 	return !repeats && !all.ended && str_same(next->caller, all.latest.caller) &&
 	       next->at - all.latest.at < LIMIT_STACK_AMENDMENT_MS * NS_PER_MS;
 }
@@ -141,7 +158,7 @@ static void running_members_add(const struct store *s, const char *stack, const 
 }
 
 struct stack_version *stack_running_version_new(const struct store *s, const char *stack,
-						const struct strset *names, int64_t now_ns)
+						const struct strset *deployed, int64_t now_ns)
 {
 	const struct stack_version *current = stack_version_find(s, stack, 0);
 	struct stack_version *v =
@@ -154,10 +171,13 @@ struct stack_version *stack_running_version_new(const struct store *s, const cha
 	while ((service = stack_members_next(&w, stack))) {
 		const char *name = service->spec.name;
 
-		if (!strset_has(names, name, strlen(name))) {
+		if (current && strs_has(&current->unlisted, name)) {
 			strs_add(&v->unlisted, name);
 			continue;
 		}
+		if (current && !service_is_versioned(current, service) &&
+		    !strset_has(deployed, name, strlen(name)))
+			continue;
 		if (current && strs_has(&current->content.awaited, name))
 			strs_add(&v->content.awaited, name);
 		stack_service_declared(s, service, LIST_ADD(&v->content.services));
@@ -170,15 +190,16 @@ struct stack_version *stack_running_version_new(const struct store *s, const cha
 	return v;
 }
 
-/* Returns whether `service` differs from `spec` at most in the build of its tag. */
+/* Returns whether `service` differs from `spec`, which may be NULL, at most in the build of its
+ * tag. */
 static bool service_has_other_build(const struct store *s, const struct service *service,
 				    const struct service_spec *spec)
 {
 	struct service_spec rebuilt, has;
 	bool ret;
 
-	if (!image_tags_equal(str_or_empty(service->spec.task.container->image),
-			      str_or_empty(spec->task.container->image)))
+	if (!spec || !image_tags_equal(str_or_empty(service->spec.task.container->image),
+				       str_or_empty(spec->task.container->image)))
 		return false;
 	table_copy(&service_spec_table, &rebuilt, spec);
 	task_image_copy(&rebuilt.task, &service->spec.task);
@@ -220,23 +241,26 @@ struct amendment_summary {
 	struct strmap unchanged;
 };
 
-/* Compares the services with the current version `v`. The caller frees `ret->unchanged`. */
+/* Compares the running services `v` with the stored ones. The caller frees `ret->unchanged`. */
 static void amendment_summarise(const struct store *s, const char *stack,
-				const struct stack_version *v, struct amendment_summary *ret)
+				const struct stack_version *stored, const struct stack_version *v,
+				struct amendment_summary *ret)
 {
 	*ret = (struct amendment_summary){.only_rollbacks = true, .only_builds = true};
 	LIST_EACH (spec, &v->content.services) {
+		const struct service *service = stack_service_find(s, stack, spec->name);
 		struct service_version current;
-		const struct service *service = service_amended(s, stack, v, spec, &current);
 
-		if (!service) {
+		if (!service_is_amended(s, stack, stored, service, &current)) {
 			strmap_set(&ret->unchanged, spec->name, "");
 			continue;
 		}
 		if (!ret->latest.number || origin_is_later(&current.origin, &ret->latest))
 			ret->latest = current.origin;
 		ret->only_rollbacks &= version_is_rollback(&current.origin);
-		ret->only_builds = ret->only_builds && service_has_other_build(s, service, spec);
+		ret->only_builds =
+			ret->only_builds &&
+			service_has_other_build(s, service, stack_version_spec(stored, spec->name));
 	}
 }
 
@@ -261,7 +285,7 @@ bool stack_amendment_describe(const struct store *s, const char *stack, struct s
 	struct amendment_summary all = {0};
 
 	if (current)
-		amendment_summarise(s, stack, current, &all);
+		amendment_summarise(s, stack, current, v, &all);
 	if (!current || !all.latest.number) {
 		strmap_done(&all.unchanged);
 		return false;
@@ -282,22 +306,68 @@ bool stack_amendment_describe(const struct store *s, const char *stack, struct s
 	return true;
 }
 
-/* A service that another client has added stays unknown, so that a deployment can adopt it. */
 struct stack_version *stack_amendment_new(const struct store *s, const char *stack)
 {
-	const struct stack_version *current = stack_version_find(s, stack, 0);
-	auto_strset listed = {0};
 	struct stack_version *v;
 
 	if (!stack_is_amended(s, stack))
 		return NULL;
-	stack_service_names_add(&current->content, &listed);
-	v = stack_running_version_new(s, stack, &listed, 0);
+	v = stack_running_version_new(s, stack, &(struct strset){0}, 0);
 	(void)stack_amendment_describe(s, stack, v);
-	strs_done(&v->unlisted);
-	STRS_EACH (name, &current->unlisted)
-		strs_add(&v->unlisted, name);
 	return v;
+}
+
+const struct stack_version *stack_version_current(const struct store *s, const char *stack)
+{
+	const struct stack_version *v = stack_amendment_new(s, stack), *restored = NULL;
+
+	if (v)
+		return v;
+	v = stack_version_find(s, stack, 0);
+	if (v && stack_version_result(s, stack, v) == STACK_ROLLED_BACK)
+		restored = restored_version_find(s, stack, v);
+	return v ? (const struct stack_version *)object_ref(&(restored ? restored : v)->o) : NULL;
+}
+
+uint64_t stack_version_number(const struct store *s, const char *stack)
+{
+	const struct stack_version *v = stack_version_current(s, stack);
+	uint64_t ret = v ? v->number : 0;
+
+	if (v)
+		object_unref(&v->o);
+	return ret;
+}
+
+uint64_t stack_version_number_of(const struct store *s, const struct service *service,
+				 const struct version_origin *origin)
+{
+	const char *stack = stack_of_member(&service->o);
+	const struct stack_record *record = stack ? store_stack(s, stack) : NULL;
+	const struct stack_version *v = record ? stack_version_after(s, stack, 0) : NULL;
+	uint64_t before = 0;
+	struct service_version own;
+
+	for (; v && !stack_version_includes(record, v, origin);
+	     v = stack_version_after(s, stack, before))
+		before = v->number;
+	if (!v)
+		return before &&
+				       service_is_amended(s, stack, stack_version_find(s, stack, 0),
+							  service, &own) &&
+				       own.origin.number == origin->number
+			       ? before + 1
+			       : 0;
+	/* If versions before `v` are deleted, one of those may have made it. */
+	if (!stack_version_spec(v, service->spec.name) ||
+	    (v->number != before + 1 && origin->index != stack_version_index(v)))
+		return 0;
+	return stack_service_version(s, stack, v, stack_version_spec(v, service->spec.name),
+				     &own) &&
+			       (own.origin.number == origin->number ||
+				origin->index == stack_version_index(v))
+		       ? v->number
+		       : 0;
 }
 
 /* ---- Rolling back ---- */
@@ -363,12 +433,9 @@ static const struct stack_version *target_find(const struct store *s, const char
 	*ret_repeated = v && v->number == undone->restores && undone->o.version.index;
 	if (v)
 		return *ret_repeated ? undone : v;
-	if (!previous)
-		return undone == latest ? NULL : undone;
-	/* Without a good version, one that was replaced too early to tell is the best there is. */
-	for (v = previous; v && stack_version_result(s, stack, v) != STACK_SUPERSEDED;)
-		v = stack_version_before(s, stack, v->number);
-	return v;
+	/* Without an earlier release, it undoes the settings that it has looked past. */
+	return undone != latest && stack_version_result(s, stack, undone) <= STACK_UNKNOWN ? undone
+											   : NULL;
 }
 
 const struct stack_version *stack_rollback_target(const struct store *s, const char *stack,

@@ -199,13 +199,14 @@ static bool tag_check_is_due(const struct store *s, const char *stack,
 static enum stack_version_result service_result(const struct store *s, const char *stack,
 						const struct stack_version *v,
 						const struct service_spec *spec, bool replaced,
-						char **ret_message)
+						bool *ret_untried, char **ret_message)
 {
 	const struct service *service = stack_service_find(s, stack, spec->name);
 	struct service_version own;
 
 	if (!stack_service_version(s, stack, v, spec, &own))
 		return STACK_UNKNOWN;
+	*ret_untried = own.untried;
 	if (service->job || strs_has(&v->content.awaited, spec->name)) {
 		if (own.origin.number == service_version_number(service))
 			return job_result(s, v, service, replaced, ret_message);
@@ -213,6 +214,9 @@ static enum stack_version_result service_result(const struct store *s, const cha
 		if (schedule_is_set(spec) || !(v->amends || strmap_get(&v->unchanged, spec->name)))
 			return STACK_SUCCEEDED;
 	}
+	if (replaced && own.origin.number == service_version_number(service) &&
+	    service_last_good(s, service).number == own.origin.number)
+		return STACK_SUCCEEDED;
 	/* Docker's client does not wait, so a deployment may replace its tasks in their monitor
 	 * period. A rollback of that deployment must not go past them. */
 	if (replaced && !v->o.version.index && service_version_result(&own) == STACK_PROGRESSING &&
@@ -242,11 +246,13 @@ static void conclusion_add(const struct store *s, const char *stack, const struc
 			   struct stack_conclusion *ret)
 {
 	auto_free char *why = NULL;
+	bool untried = false;
 	bool checks = !replaced && tag_check_is_due(s, stack, v, spec->name);
 	enum stack_version_result result =
-		checks ? STACK_PROGRESSING : service_result(s, stack, v, spec, replaced, &why);
+		checks ? STACK_PROGRESSING
+		       : service_result(s, stack, v, spec, replaced, &untried, &why);
 
-	if (result > STACK_UNKNOWN)
+	if (result > STACK_UNKNOWN || untried)
 		strmap_set(&ret->unproven, spec->name, "");
 	if (result <= ret->result || ret->result >= STACK_FAILED ||
 	    !(checks || stack_version_has_changed(s, stack, v, spec->name)))

@@ -46,6 +46,7 @@ static const struct field deployment_fields[] = {
 	FIELD_STR(T, 19, required_ports, NULL, 0),
 	FIELD_TIME(T, 20, resumed, NULL, 0),
 	FIELD_I64(T, 21, crashed_after, NULL, 0),
+	FIELD_BOOL(T, 22, untried, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(deployment, deployment_fields, TABLE_REST(deployment));
@@ -121,6 +122,7 @@ void deployment_finish(struct service *s, enum deployment_state state, int64_t n
 	struct deployment *d = s->deployment;
 
 	d->state = state;
+	d->untried = false;
 	d->completed = now_ns;
 	if (state != DEPLOYMENT_SUCCEEDED)
 		return;

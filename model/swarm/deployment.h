@@ -53,6 +53,7 @@ struct deployment {
 	int64_t exit_code;
 	char *message;
 	bool rolled_back; /* it failed, and the managers have restored the previous spec */
+	bool untried;     /* it has succeeded with 0 replicas, and is reopened by scaling up */
 	int64_t started, completed;
 	int64_t progressed;           /* the progress deadline counts from this time */
 	uint64_t ready;               /* progress means more ready tasks than this */
@@ -87,6 +88,13 @@ static inline const struct canary_status *service_canary(const struct service *s
 bool service_is_held(const struct service *s);
 /* Returns true if the current version has succeeded, or has run without a verdict. */
 bool service_is_good(const struct service *s);
+
+/* Returns true if the current version has succeeded only because the service has no replicas. */
+static inline bool service_is_untried(const struct service *s)
+{
+	return service_deployment(s) && s->deployment->untried;
+}
+
 /* Returns the template version of the last good version, or 0 if none is known. */
 uint64_t service_good_template(const struct service *s);
 /* Returns the template version for new tasks other than canaries. */

@@ -7,7 +7,7 @@
  *
  * Rotation therefore creates a successor with a new ID, which takes over the name. The old object
  * is then superseded: it is renamed NAME@ID, which no user can choose, and is left out of lists. It
- * stays for as long as services need it, so that a rollback restores the old content.
+ * stays for as long as services need it, so that a rollback can restore the old content.
  */
 #pragma once
 

@@ -121,7 +121,7 @@ static const struct field task_fields[] = {
 	FIELD_PTR(T, 27, relocation, NULL, 0, relocation_mark),
 	FIELD_PTR(T, 21, iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_LIST(T, 22, generic, "AssignedGenericResources", FIELD_OMIT, generic_resource),
-	FIELD_I64(T, 28, ended, NULL, 0),
+	FIELD_TIME(T, 28, ended, NULL, 0),
 	FIELD_BOOL(T, 29, displaced, NULL, 0),
 	FIELD_PTR(T, 35, ingress, NULL, 0, attachment),
 	FIELD_PTR(T, 36, log_driver, NULL, 0, driver),

@@ -30,6 +30,7 @@ static const struct field service_version_fields[] = {
 	FIELD_STR(T, 15, result, NULL, 0),
 	FIELD_STR(T, 16, message, NULL, 0),
 	FIELD_PTR(T, 17, failure, NULL, 0, task_failure),
+	FIELD_BOOL(T, 18, untried, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(service_version, service_version_fields, TABLE_REST(service_version));

@@ -47,6 +47,7 @@ struct service_version {
 	char *image;
 	struct image_pins images;
 	char *result;                 /* see service_history.h */
+	bool untried;                 /* see struct deployment */
 	char *message;                /* why it failed, or NULL */
 	struct task_failure *failure; /* or NULL; see service_version_failure() */
 	struct table_rest *rest;

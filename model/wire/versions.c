@@ -10,6 +10,7 @@
 #define T struct version_view
 static const struct field version_view_fields[] = {
 	FIELD_U64(T, 0, number, "Number", 0),
+	FIELD_U64(T, 0, stack_version, "StackVersion", FIELD_OMIT),
 	FIELD_BOOL(T, 0, current, "Current", 0),
 	FIELD_TIME(T, 0, created, "CreatedAt", 0),
 	FIELD_STR(T, 0, caller, "Caller", FIELD_OMIT),

@@ -7,6 +7,7 @@
 
 struct version_view {
 	uint64_t number;
+	uint64_t stack_version; /* the number that it has in its stack's history, or 0 */
 	bool current;
 	int64_t created;
 	char *caller;

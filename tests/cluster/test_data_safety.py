@@ -74,7 +74,7 @@ def test_giving_a_sticky_service_another_volume_warns(make_cluster):
     update = "service", "update", "--detach", "--mount-add", "source=other,target=/data", "db"
     assert "no longer mounts data:" in succeed(swarm, "m1", *update)
     assert "no longer mounts" not in succeed(swarm, "m1", *update)
-    assert "no longer mounts other:" in succeed(swarm, "m1", "service", "rollback", "--detach", "db")
+    assert "no longer mounts other:" in succeed(swarm, "m1", "service", "rollback", "--detach", "--to=1", "db")
 
 
 @pytest.mark.slow

@@ -69,7 +69,7 @@ def test_a_failure_is_reported_while_another_service_waits(swarm):
 
 def test_a_detached_command_says_that_nothing_was_checked(swarm):
     assert "Nothing was checked" in succeeds(deploy(swarm, "blind", {"app": service()}, "--detach")).stderr
-    for args in ["update", "--force", "blind_app"], ["rollback", "blind_app"], ["scale", "blind_app=0"]:
+    for args in ["update", "--force", "blind_app"], ["rollback", "--to=1", "blind_app"], ["scale", "blind_app=0"]:
         assert "Nothing was checked" in succeeds(shoal(swarm, "service", *args, "--detach")).stderr
 
 

@@ -73,7 +73,7 @@ def test_a_stack_swaps_hosts_and_rolls_back(swarm, tmp_path):
     deploy(swarm, tmp_path, "swap", {"services": {"a": service(host="a.localhost"), "b": service(host="b.localhost")}})
     deploy(swarm, tmp_path, "swap", {"services": {"a": service(host="b.localhost"), "b": service(host="a.localhost")}})
     wait_page(swarm, "a.localhost", "swap_b")
-    run(swarm, "stack", "rollback", "swap")
+    run(swarm, "stack", "rollback", "--to=1", "swap")
     wait_page(swarm, "a.localhost", "swap_a")
     misplaced = {**service(), "deploy": {"replicas": 0}, "labels": {"shoal.http.host": "c.localhost"}}
     assert "deploy.labels" in deploy(swarm, tmp_path, "swap", {"services": {"c": misplaced}})

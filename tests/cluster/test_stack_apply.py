@@ -122,7 +122,7 @@ def test_only_a_moved_tag_changes_an_unchanged_stack_and_a_rollback_undoes_that(
     assert moved["Version"] == 2
     wait_build("two")
     assert swarm.get(via, "/stacks/tag?consistent=1")["ETag"] == moved["ETag"]
-    swarm.ask(via, "POST", "/stacks/tag/rollback")
+    swarm.ask(via, "POST", "/stacks/tag/rollback?version=1")
     wait_build("one")
     swarm.ask(via, "DELETE", "/stacks/tag")
     wait_for("the network is gone", lambda: "tag_default" not in {n["Name"] for n in swarm.get("m1", "/networks")})
@@ -140,7 +140,7 @@ def test_a_scoped_token_changes_only_its_own_stack_through_a_follower(swarm):
     assert ci.ask(via, "POST", "/stacks/blog/rollback?version=1").status == 403
     assert ci.ask(via, "DELETE", "/stacks/blog").status == 403
     assert ci.ask(via, "PUT", "/stacks/shop?resolve-image=never", plain).status == 200
-    refused = ci.ask(via, "POST", "/stacks/shop/rollback")
+    refused = ci.ask(via, "POST", "/stacks/shop/rollback?version=1")
     assert refused.status == 403 and "bind=/srv" in refused.body and "SYS_ADMIN" in refused.body
     assert ci.ask(via, "DELETE", "/services/shop_web").status == 200
     assert ci.ask(via, "DELETE", "/networks/shop_default").status == 204
@@ -157,5 +157,5 @@ def test_a_restored_backup_has_the_versions(swarm, make_cluster, tmp_path):
     other = make_cluster(1, 0, formed=False)
     shoal(other, "m1", "swarm", "restore", *files)
     assert other.get("m1", "/stacks/saved") == before
-    assert other.ask("m1", "POST", "/stacks/saved/rollback")["Version"] == 3
+    assert other.ask("m1", "POST", "/stacks/saved/rollback?version=1")["Version"] == 3
     assert variables(other, "m1", "saved") == {"saved_s1": "V=1", "saved_s2": "V=1"}

@@ -1,6 +1,7 @@
 """The web UI with unusual services, concurrent changes, floods, and only a keyboard."""
 
 import base64
+import json
 import re
 import shutil
 
@@ -137,6 +138,21 @@ def test_a_rollback_does_not_undo_an_unseen_change(swarm, page):
     page.click("Roll back")
     page.sees("The service has changed meanwhile")
     assert container_spec(swarm, "web")["Env"] == ["A=1"]
+
+
+def test_a_change_of_a_service_is_the_current_version_of_its_stack_and_can_be_compared(swarm, page):
+    web = {"image": IMAGE, "environment": ["A=1"], "deploy": {"replicas": 0}}
+    swarm.ask("m1", "PUT", "/stacks/one?resolve-image=never",
+              {"Files": {"compose.yaml": json.dumps({"services": {"web": web}})}})
+    edit_container(swarm, "one_web", Env=["A=2"])
+    assert [s["Version"] for s in swarm.get("m1", "/stacks") if s["Name"] == "one"] == [2]
+    page.click("Stacks")
+    page.click("one")
+    page.sees("version 2")
+    page.click("Versions")
+    page.sees("Roll back to 1", "Version 2 has no stored source", "environment")
+    assert "Roll back to 2" not in page.text()
+    swarm.ask("m1", "DELETE", "/stacks/one")
 
 
 def test_the_history_shows_builds_and_returns_to_a_version(swarm, page):

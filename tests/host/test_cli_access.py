@@ -198,7 +198,7 @@ def test_a_deploy_token_runs_a_stack_with_rotating_files(daemon, tmp_path):
     assert "Rotating secret shop_key\nRotating config shop_page\n" in said
     assert content() == ["key2", "page2"]
     ci.shoal("service", "rollback", "shop_web")
-    assert content() == ["key1", "page1"]
+    assert content() == ["key2", "page1"]
 
     assert "shop_web.1" in ci.shoal("stack", "ps", "shop") and "key2" in ci.shoal("service", "logs", "shop_web")
     assert "shop" in ci.shoal("stack", "ls") and "shop_web" in ci.shoal("stack", "services", "shop")

@@ -86,7 +86,8 @@ def test_a_stack_is_checked_as_a_whole(host, tmp_path):
     assert "needs 3" in run(host.admin, "shoal service run blog_a true", ok=False)
     assert put(host.admin, "blog", a=1, b=0)[0] == 200
     run(host.admin, "shoal quota set blog --tasks 1")
-    assert "needs 2" in run(host.admin, "shoal stack rollback blog", ok=False)
+    assert put(host.admin, "blog", "prune=1", b=0)[0] == 200
+    assert "needs 2" in run(host.admin, "shoal stack rollback --to 2 blog", ok=False)
 
 
 @pytest.mark.slow

@@ -102,7 +102,9 @@ secrets: {{word: {{file: word, labels: {{shoal.rotate: "true"}}}}}}
         (tmp_path / "word").write_text(value)
         swarm.docker("stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), "r")
         wait_value(value)
-    swarm.docker("service", "rollback", "-d", "r_a")
+    assert "--restore-secrets r_a" in swarm.run("service", "rollback", "-d", "r_a").stderr
+    subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{swarm.sock}", "service", "rollback", "-d", "--restore-secrets",
+                    "--to=1", "r_a"], check=True, timeout=60)
     wait_value("one")
     swarm.docker("stack", "rm", "r")
 

@@ -52,11 +52,12 @@ def test_deploying_again_rolls_and_a_rollback_restores(swarm, tmp_path, name):
         (tmp_path / "stack.yml").write_text(STACK.format(image=IMAGE, rotate=rotate))
         return client("stack", "deploy", "--resolve-image", "never", "--detach", "-c", "stack.yml", name, code=code)
 
-    def serves(version):
+    def serves(version, secret=None):
         def content():
             return subprocess.run([str(SHOAL), "-H", swarm.host, "exec", f"{service}.1", "cat", "/run/secrets/password",
                                    "/site"], timeout=60, capture_output=True, text=True, check=False).stdout
-        wait_for(f"the content of version {version}", lambda: content() == f"secret-{version} config-{version}")
+        expected = f"secret-{secret or version} config-{version}"
+        wait_for(expected, lambda: content() == expected)
 
     def spec():
         return swarm("service", "inspect", service, "--format", "{{json .Spec.TaskTemplate}}")
@@ -82,7 +83,7 @@ def test_deploying_again_rolls_and_a_rollback_restores(swarm, tmp_path, name):
     serves(3)
     wait_for("the first version to be deleted", lambda: not stored(first))
     client("service", "rollback", "--detach", service)
-    serves(2)
+    serves(2, secret=3)
     client("service", "update", "--detach", "--no-resolve-image", "--env-add", "A=1", service)
 
     used = swarm("service", "inspect", service, "--format",

@@ -237,7 +237,7 @@ def test_the_history_keeps_old_configs_but_no_old_secrets(d, tmp_path):
         specs.append(container(d, "files_web"))
     wait_for("the first secret is deleted",
              lambda: d.local("GET", f"/secrets/{specs[0]['Secrets'][0]['SecretID']}").status == 404)
-    assert "its current content" in shoal(d, "service", "rollback", "-d", "--to=1", "files_web")
+    assert "is no longer stored" in shoal(d, "service", "rollback", "-d", "--to=1", "files_web")
     assert container(d, "files_web") == {**specs[0], "Secrets": specs[2]["Secrets"]}
     shoal(d, "service", "update", "-d", "--secret-rm=files_f", "files_web")
     d.docker("secret", "rm", "files_f")
@@ -272,5 +272,7 @@ def test_each_build_is_shown_and_kept(d, tmp_path):
     d.docker("rmi", builds[1])
     assert "image is gone" in shoal(d, "service", "history", "built_web")
     assert "is gone" in shoal(d, "service", "rollback", "--to=2", "built_web", status=1)
+    refused = d.local("POST", "/stacks/built/rollback?version=2")
+    assert refused.status == 400 and f"the image {builds[1]} of that version is gone" in refused.json["message"]
     shoal(d, "service", "rollback", "--to=1", "built_web")
     runs(builds[0])

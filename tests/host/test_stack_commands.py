@@ -139,7 +139,7 @@ def test_a_rollback_waits_for_the_tasks(swarm, project):
 """)
     for value in "12":
         deploy(swarm.host, project, "waits", A=value)
-    assert "converged" in swarm("stack", "rollback", "waits")
+    assert "converged" in swarm("stack", "rollback", "--to=1", "waits")
     swarm("stack", "rm", "-d", "waits")
     swarm("stack", "history", "waits", code=1)
 

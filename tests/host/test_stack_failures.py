@@ -79,15 +79,15 @@ def test_a_failure_returns_the_whole_stack_to_its_last_good_version(stack):
 
 @pytest.mark.slow
 def test_a_rollback_on_failure_obeys_the_quota_and_reports_its_refusal(stack):
-    assert "will not be rolled back" in stack.deploy("--rollback-on-failure", web=service("1", replicas=2))
-    stack.deploy("--rollback-on-failure", web=service("2", replicas=2))
+    assert "will not be rolled back" in stack.deploy("--rollback-on-failure", web=service("1"))
+    stack.deploy("--rollback-on-failure", web=service("2"), side=service("2"))
     stack.run("quota", "set", "--tasks", "1", stack.name)
-    said = stack.deploy("--rollback-on-failure", web=service("bad"), code=1)
+    said = stack.deploy("--rollback-on-failure", "--prune", web=service("bad"), code=1)
     assert "the stack was not rolled back" in said and "quota" in said
     assert stack.results() == ["succeeded", "succeeded", "failed"]
     stack.run("quota", "rm", stack.name)
     assert "rolled back to version 2" in stack.deploy("--rollback-on-failure", web=service("bad"), code=1)
-    assert stack.serves("web") == ["2", "2"]
+    assert stack.serves("web") == stack.serves("side") == ["2"]
 
 
 @pytest.mark.slow
@@ -220,7 +220,7 @@ def test_a_rejected_build_returns_only_when_it_is_tagged_again(stack, tmp_path):
 
     stack.run("tag", tag, tag)
     plan = stack.run("service", "plan", "--force", name)
-    assert buggy in plan and "returns to the image of its version" in plan
+    assert buggy in plan and f"of stack {stack.name}, which was rolled back" in plan
     stack.deploy(**web("2"))
     assert stack.serves("web", "cat /build") == ["buggy"]
 
@@ -242,6 +242,36 @@ def test_a_rollback_undoes_only_the_last_update_of_a_service(stack):
     stack.run("stack", "rollback", "-q", stack.name)
     assert stack.serves("web") == ["2"]
     assert notes(stack)[3:] == ["4 rollback to 2"]
+
+
+@pytest.mark.slow
+def test_a_stack_has_one_current_version_and_any_version_can_be_exported(stack):
+    web = f"{stack.name}_web"
+    for side in "12":
+        stack.deploy(web=service("1"), side=service(side, replicas=0))
+    stack.run("service", "update", "-q", "--env-add", "V=2", web)
+    assert stack.shoal.lines("service", "history", "--format", "{{.Version}} {{.StackVersion}}", web) == ["2 3", "1 1"]
+    assert "STACK VERSION" in stack.run("service", "history", web)
+    assert "--generate" in stack.run("stack", "export", "--version=3", stack.name, code=1)
+    old, new = (stack.run("stack", "export", "--generate", f"--version={n}", stack.name).splitlines() for n in (2, 3))
+    assert [line.strip() for line in old if line not in new] == ['V: "1"']
+    stack.deploy(web=service("bad", failure_action="rollback"), side=service("2", replicas=0), code=1)
+    assert notes(stack)[2] == f"3 current again; update of {web}"
+
+
+@pytest.mark.slow
+def test_a_rollback_shows_its_plan_and_keeps_the_scale(stack):
+    web = f"{stack.name}_web"
+    stack.deploy(web=service("1"))
+    stack.run("service", "scale", f"{web}=0")
+    stack.deploy(web=service("2", replicas=2), side=service("1"))
+    plan = stack.run("stack", "rollback", "--dry-run", stack.name)
+    assert "would return to version 1" in plan and "~ Env.V: 2 -> 1" in plan and f"{stack.name}_side: remove" in plan
+    assert plan.count("keeps its current number of replicas, 2") == 1
+    assert stack.results() == ["succeeded"] * 2 and stack.serves("web") == ["2", "2"]
+    index = plan.split("--check-index ")[1].split()[0]
+    stack.run("stack", "rollback", "-q", "--check-index", index, stack.name)
+    assert stack.serves("web") == ["1", "1"]
 
 
 @pytest.mark.slow

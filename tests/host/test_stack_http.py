@@ -352,7 +352,7 @@ def test_the_first_deployment_over_a_stack_of_docker_is_rolled_back(host, stack,
     assert stack.put(compose("plain", "new", more="    user: '7'\n"), query="prune=1")["Version"] == 2
     host.docker("config", "rm", f"{stack.name}_c")
     host.docker("network", "rm", f"{stack.name}_back")
-    result = stack.call("POST", "/rollback", status=200 if restored else 400)
+    result = stack.call("POST", "/rollback?version=1", status=200 if restored else 400)
     assert stack.get()["Source"] == before if restored else "config not found" in result["message"]
 
 

@@ -351,7 +351,7 @@ def test_a_withheld_secret_keeps_the_value_that_a_rollback_restored(host, stack,
     for content, status in ("right", 201), ("wrong", 200):
         file = {"services": {"a": service}, "secrets": {"s": {"content": content, "labels": {"shoal.rotate": "true"}}}}
         stack.put(file, status, "wait&progress=0")
-    stack.caller.post(f"{stack.path}/rollback?wait&progress=0", None)
+    stack.caller.post(f"{stack.path}/rollback?wait&progress=0&restore-secrets", None)
     stack.shoal("stack", "export", "-o", tmp_path / "out")
     assert "Secrets" not in stack.shoal("stack", "plan", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
     source = stack.caller.get(stack.path)["Source"]

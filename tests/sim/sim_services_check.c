@@ -579,6 +579,8 @@ static const char *stale_objects(const struct store *s)
 
 		if (!svc ||
 		    (svc->template_version != template->template_version &&
+		     !(service_is_untried(svc) &&
+		       svc->deployment->good_template == template->template_version) &&
 		     !store_template_users(s, template->service, template->template_version)))
 			return because("template %s is left", template->o.id);
 	}

@@ -4,6 +4,7 @@
  * Whatever the managers believe, at most one task per slot may run on nodes that were not declared
  * down. With start-first or during a relocation, one more is allowed.
  */
+#include "model/swarm/version.h"
 #include "model/value/labels.h"
 #include "sim/sim_services_impl.h"
 
@@ -124,6 +125,7 @@ struct spec_record {
 	char id[ID_CLUSTER_LEN + 1];
 	struct service_spec *before; /* the spec before the user's last change */
 	struct task_spec *good;      /* of the last deployment that succeeded, or NULL */
+	bool has_failed;             /* the deployment of `before` */
 	unsigned resets;             /* the values that its reset label has had */
 	struct spec_record *next;
 };
@@ -181,7 +183,7 @@ static bool rollback_skips(const struct spec_record *r, const struct service *ne
 /* Remembers the last good version. A first one counts if it has served until it is replaced. */
 static void good_note(struct spec_record *r, const struct service *old, const struct service *new)
 {
-	const struct service *good = service_is_good(new) ? new : NULL;
+	const struct service *good = service_is_good(new) && !service_is_untried(new) ? new : NULL;
 
 	if (!r->good && old &&
 	    new->deployment &&new->deployment->good_template == old->template_version)
@@ -192,9 +194,29 @@ static void good_note(struct spec_record *r, const struct service *old, const st
 	r->good = table_dup(&task_spec_table, &good->spec.task);
 }
 
+/* A rollback keeps the scale, unless that is all that it undoes. */
+static void scale_expect(const struct service *old, struct service_spec *to)
+{
+	struct service_spec rest = *to; /* shallow copy */
+
+	rest.mode = old->spec.mode;
+	if (table_equal(&service_spec_table, &rest, &old->spec))
+		return;
+	table_done(&service_mode_table, &to->mode);
+	table_copy(&service_mode_table, &to->mode, &old->spec.mode);
+}
+
 static void rollback_check(struct services *v, struct spec_record *r, const struct service *old,
 			   const struct service *new)
 {
+	/* A requested rollback skips a spec that has failed. The operator's histories check where
+	 * to. */
+	if (r->has_failed &&
+	    !new->deployment->rolled_back &&new->origin->restores &&new->origin->restores !=
+		    service_version_number(old) - 1)
+		return;
+	if (r->before)
+		scale_expect(old, r->before);
 	if (r->before && sticky_mode_of(&old->spec.labels) > sticky_mode_of(&r->before->labels))
 		strmap_set(&r->before->labels, STICKY_LABEL,
 			   strmap_get(&old->spec.labels, STICKY_LABEL));
@@ -230,14 +252,12 @@ void slots_service_changed(struct services *v, const struct service *old, const 
 		rollback_check(v, r, old, new);
 	if (is_back(new))
 		v->rollbacks++;
-	if (r->before && service_canary(old) &&
-	    old->template_version == new->template_version &&service_replicas(&old->spec) !=
-		    service_replicas(&new->spec))
-		*r->before->mode.replicated->replicas = service_replicas(&new->spec);
 	if (r->before && is_aside(old, new) && !is_rollback(new))
 		return;
 	table_free(&service_spec_table, r->before);
 	r->before = table_dup(&service_spec_table, &old->spec);
+	r->has_failed = old->deployment && (old->deployment->state == DEPLOYMENT_FAILED ||
+					    update_is_paused(old->update_status));
 	if (!service_canary(new) || !r->good ||
 	    table_equal(&task_spec_table, r->good, &old->spec.task))
 		return;

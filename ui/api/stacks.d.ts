@@ -12,7 +12,8 @@ interface Stack {
   Drift?: { Service: string; Network?: string; Volume?: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
 }
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; Person?: Person; RollbackOf?: number; Automatic?: boolean;
-  Result: string; Message?: string; Failure?: TaskFailure; RollingBack?: boolean; Commit?: Commit; ChangedServices?: string[] }
+  Result: string; Message?: string; Failure?: TaskFailure; RollingBack?: boolean; Commit?: Commit; ChangedServices?: string[];
+  Current?: boolean; Source?: Partial<Source> }
 interface TaskFailure { Service: string; TaskID: string; Reason: string; Summary: string; HealthOutput?: string; Advice?: string }
 interface Commit { ID: string; Subject?: string; Warnings?: string }
 interface FollowSpec {

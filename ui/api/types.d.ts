@@ -86,7 +86,7 @@ interface ServiceVersion {
   Person?: Person;
   Number: number; Current: boolean; CreatedAt: string; Caller?: string; Restores?: number; Result?: string; Message?: string;
   Image: string; Images?: { ID?: string; Digest?: string }[]; Missing?: string[]; ImageAbsent?: boolean; Changes?: Change[];
-  Failure?: TaskFailure;
+  Failure?: TaskFailure; StackVersion?: number;
 }
 interface Plan {
   Warnings?: string[];

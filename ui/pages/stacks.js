@@ -135,8 +135,23 @@ const sourceTab = ({ Source, Generated, Unexpressed = [] }) => [
 async function rollBack({ Name, ETag }, version) {
   const question = await planDeployment({ stack: Name, title: `Roll back stack ${Name}`, action: "Roll back", method: "POST",
     path: `/${stackPath(Name)}/rollback?${version ? `version=${version}` : ""}`, headers: { "If-Match": ETag }, refused })
-    .catch(error => ({ title: `Cannot roll back stack ${Name}`, body: notice("bad", errorText(error)) }));
+    .catch(error => ({ title: `Cannot roll back stack ${Name}`, body: [notice("bad", errorText(error)),
+      !version && h("p", null, "To choose a version yourself, open the tab Versions.")] }));
   if (question && !document.querySelector("dialog")) ask(question);
+}
+
+/**
+ * Compares the sources of two versions. If one has none, it compares files that are generated from their services.
+ * @param {string} name @param {number[]} pair
+ */
+async function compare(name, pair) {
+  /** @param {string} query @returns {Promise<StackVersion[]>} */
+  const read = query => Promise.all(pair.map(async n => (await get(`/${stackPath(name)}/versions?version=${n}${query}`))[0]));
+  const stored = await read("");
+  const lacking = stored.find(v => !v.Source);
+  const [from, to] = lacking ? await read("&generate=1") : stored;
+  return [lacking && h("p.muted", null, `Version ${lacking.Version} has no stored source, so this compares the settings of the services.`),
+    sourceDiff(completeSource(from.Source), completeSource(to.Source))];
 }
 
 /** @param {string} name @param {AbortSignal} signal @returns {Tab} */
@@ -152,9 +167,7 @@ function versionsTab(name, signal) {
     const pair = [Number(parameter("from")) || all[1].Version, Number(parameter("to")) || all[0].Version];
     if (compared.key !== pair.join()) {
       const next = compared = /** @type {typeof compared} */ ({ key: pair.join(), view: "Loading…" });
-      Promise.all(pair.map(async n => (await get(`/${stackPath(name)}/versions?version=${n}`))[0].Source ??
-        Promise.reject(new Error(`The source of version ${n} is not stored.`))))
-        .then(([from, to]) => sourceDiff(completeSource(from), completeSource(to)), error => notice("bad", errorText(error)))
+      compare(name, pair).catch(error => notice("bad", errorText(error)))
         .then(view => { next.view = view; redraw(); });
     }
     return panel("Compare", h("div.padded.stacked", null, h("div.row", null, ["From", "To"].map((label, i) => h("label.row", null, label,
@@ -171,7 +184,7 @@ function versionsTab(name, signal) {
       [v.RollbackOf && `${v.Automatic ? "Automatic rollback" : "Rollback"} to ${v.RollbackOf}`,
         v.ChangedServices && `Update of ${v.ChangedServices.join(", ")}`]
         .map(text => text ? h("div", null, text) : null), failureNote(`Version ${v.Version}`, v)],
-    Action: v => v === versions?.[0] ? "Current" : may.deploy() && button(`Roll back to ${v.Version}`, () => rollBack(stack, v.Version)),
+    Action: v => v.Current ? "Current" : may.deploy() && button(`Roll back to ${v.Version}`, () => rollBack(stack, v.Version)),
   })), may.deploy() && versions && versions.length > 1 && comparison(versions)];
 }
 

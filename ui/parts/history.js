@@ -37,7 +37,8 @@ export function historyPanel(id, signal) {
   let versions = [];
   const loop = repeat(signal, async () => { versions = (await get(`/services/${id}/history`)).Versions; }, HISTORY_MS);
   return (/** @type {Service} */ service) => [panel("History", table(versions, loop.error || "Loading…", {
-    Version: v => v.Number, Created: v => ago(v.CreatedAt), Caller: v => author(v.Caller, v.Person),
+    Version: v => v.Number, ...(versions.some(v => v.StackVersion) && { "Stack version": v => v.StackVersion }),
+    Created: v => ago(v.CreatedAt), Caller: v => author(v.Caller, v.Person),
     Image: v => h("code", null, imageName(v.Image)),
     "Image ID": v => h("code", null, buildName(v.Images?.[0].ID ?? v.Images?.[0].Digest ?? v.Image)),
     Result: resultBadge,

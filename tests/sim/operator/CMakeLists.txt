@@ -32,6 +32,7 @@ foreach(call update_rules_of problem_scan_step manager_control manager_cancel ma
 endforeach()
 
 shoal_sim_seeds(sim/operator 1200 60 shoal-sim-operator)
+shoal_sim_seeds(sim/operator-rollbacks 600 60 shoal-sim-operator --rollbacks)
 shoal_sim_seeds(sim/operator-backups 60 12 shoal-sim-operator --backups)
 shoal_sim_seeds(sim/operator-impact 90 12 shoal-sim-operator --impact --data)
 # In this history, a slot is bound to empty volumes before their creation times are known.
@@ -57,6 +58,7 @@ set_tests_properties(sim/operator-sees-any-volume-stop-first PROPERTIES TIMEOUT 
 
 # Inject known bugs, and check that the named check detects each.
 foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previous:rollback-target
+		scale-restored:rollback-scale:--rollbacks unserved-counts:rollback-unserved:--rollbacks
 		all-judged:wrong-undo updates-unrecorded:rollback-target:--follow
 		update-too-many:budget download-unreported:false-failure no-problems:silent-shortfall
 		crash-ignored:ignored-failure port-ignored:false-success

@@ -104,6 +104,13 @@ unsigned app_wanted(const struct store *s, const struct service *service)
 	return n;
 }
 
+bool app_is_stopped(const struct app *a)
+{
+	const struct service *service = leader_store() ? app_service(leader_store(), a) : NULL;
+
+	return service && service->spec.mode.replicated && !service_replicas(&service->spec);
+}
+
 static struct update_config *update_config_new(const struct app *a, const char *failure_action)
 {
 	struct update_config *u = xcalloc(1, sizeof *u);
@@ -408,6 +415,9 @@ void apps_choose(void)
 	history.is_stack = chance(50);
 	if (history.protects) {
 		protection_choose();
+	} else if (history.options->rollbacks) {
+		web = app_add(APP_WEB, random_in(1, 3));
+		web->image_volume = IMAGE_VOLUME_NONE;
 	} else if (following.kind) {
 		history.is_stack |= following.kind == FOLLOWS_BRANCH;
 		following.has_min_age = chance(25);

@@ -24,6 +24,8 @@ static const struct {
 	[CHECK_WRONG_COPY] = {"wrong-copy", 2},
 	[CHECK_NO_WARNING] = {"no-warning", 2},
 	[CHECK_ROLLBACK_TARGET] = {"rollback-target", 3},
+	[CHECK_ROLLBACK_UNSERVED] = {"rollback-unserved", 3},
+	[CHECK_ROLLBACK_SCALE] = {"rollback-scale", 3},
 	[CHECK_WRONG_UNDO] = {"wrong-undo", 3},
 	[CHECK_UNWANTED_RELEASE] = {"unwanted-release", 3},
 	[CHECK_DEPENDENCY] = {"dependency", 3},

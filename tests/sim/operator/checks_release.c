@@ -112,7 +112,8 @@ static void success_check(struct app *a, const struct service *s)
 	    !defect_may_pass(a, s) && (a->global || *s->spec.mode.replicated->replicas))
 		check_fail(CHECK_FALSE_SUCCESS, "the deployment of %s [%s] has succeeded", a->name,
 			   release_name(a->shown));
-	good_note(a, a->shown);
+	if (a->global || *s->spec.mode.replicated->replicas || a->shown->good)
+		good_note(a, a->shown);
 }
 
 /* A service fails with its dependency, and a sticky one that waits for the operator fails too. */
@@ -145,7 +146,9 @@ static void promotion_check(const struct app *a)
 
 void check_rollback(struct app *a, const struct release *expected)
 {
-	if (expected ? a->shown != expected : !a->shown->good)
+	if (app_is_stopped(a) && !expected)
+		return; /* a release that never had a task is as good as any */
+	if (expected ? a->shown != expected : !a->shown->good && !a->shown->was_serving)
 		check_fail(CHECK_ROLLBACK_TARGET, "%s is rolled back to [%s] instead of [%s]",
 			   a->name, release_name(a->shown),
 			   release_name(expected ? expected : a->good));
@@ -214,6 +217,8 @@ void check_service_change(const struct store *s, const struct service *old,
 		return;
 	service_trace(old, cur);
 	memcpy(a->id, cur->o.id, sizeof a->id);
+	if (old)
+		check_rollback_change(a, old, cur);
 	before = a->shown;
 	a->shown = release_of(&cur->spec.task);
 	if (a->role == APP_CRON || (a->role == APP_MIGRATE && a->shown->good))
@@ -277,6 +282,8 @@ static const char *fill_in_fault(const struct store *s, const struct app *a, con
 		return NULL;
 	if (a->role == APP_DB)
 		return "is older than what the volume has had";
+	if (service_is_held(app_service(s, a)))
+		return NULL; /* the new release cannot be tried before its dependency */
 	if (tried->template_version != app_service(s, a)->template_version)
 		return NULL; /* --force has made it an old task */
 	return tried->status.state == TASK_FAILED && tried->restarts + 1 < LIMIT_UPDATE_ATTEMPTS
@@ -342,6 +349,9 @@ void check_container_ready(const struct sim_container *c)
 {
 	struct app *a = c->release->app;
 
+	c->release->was_ready = true;
+	/* A service's first release counts as soon as its tasks are ready. */
+	c->release->was_serving |= !a->good && c->release == a->shown;
 	if (c->release == a->shown && !a->canary_ready_at)
 		a->canary_ready_at = history.sim.now;
 	/* An update that advances may keep a service below its replicas, and the autoscaler waits.

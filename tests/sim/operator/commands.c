@@ -41,7 +41,11 @@ int command_send(const struct control_request *r)
 
 	table_done(&control_answer_table, &answer);
 	refusal = (struct err)ERR_INIT;
+	history.undoing = r->to_good || r->op == CONTROL_STACK_ROLLBACK ? UNDO_TO_GOOD
+			  : r->rollback                                 ? UNDO_TO_PREVIOUS
+									: UNDO_NOTHING;
 	rc = request_call(r, &answer, &refusal);
+	history.undoing = UNDO_NOTHING;
 	if (rc == 0 && answer.stack && answer.stack->errors.n)
 		rc = err_set(&refusal, -EINVAL, "%s", answer.stack->errors.v[0].message);
 	if (rc < 0)

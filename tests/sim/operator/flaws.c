@@ -26,6 +26,8 @@ bool flaw_select(const char *name)
 		[FLAW_EARLY_STOP] = "early-stop",
 		[FLAW_VOLUMES_UNREPORTED] = "volumes-unreported",
 		[FLAW_ROLLBACK_PREVIOUS] = "rollback-previous",
+		[FLAW_SCALE_RESTORED] = "scale-restored",
+		[FLAW_UNSERVED_COUNTS] = "unserved-counts",
 		[FLAW_ALL_JUDGED] = "all-judged",
 		[FLAW_UPDATES_UNRECORDED] = "updates-unrecorded",
 		[FLAW_UPDATE_TOO_MANY] = "update-too-many",

@@ -2,6 +2,7 @@
  * The injected bugs of a stack's versions.
  */
 #include "manager/control/control_stack_impl.h"
+#include "manager/rules/service_autoscale.h"
 #include "manager/rules/stack_amendment.h"
 #include "sim/operator/flaws.h"
 #include "unit/wrap.h"
@@ -12,6 +13,22 @@ bool wrap_stack_amendment_continues(const struct store *s, const char *stack,
 {
 	return flaw == FLAW_UPDATES_UNRECORDED ||
 	       real_stack_amendment_continues(s, stack, old, next);
+}
+
+WRAP(service_scale_keep);
+void wrap_service_scale_keep(struct service *s, struct service_spec *to)
+{
+	if (flaw != FLAW_SCALE_RESTORED)
+		real_service_scale_keep(s, to);
+}
+
+WRAP(stack_rollback_target);
+const struct stack_version *wrap_stack_rollback_target(const struct store *s, const char *stack,
+						       bool *ret_repeated)
+{
+	const struct stack_version *v = real_stack_rollback_target(s, stack, ret_repeated);
+
+	return v || flaw != FLAW_UNSERVED_COUNTS ? v : stack_version_find(s, stack, 1);
 }
 
 WRAP(stack_unchanged_set);

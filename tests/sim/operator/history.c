@@ -448,7 +448,8 @@ static void recover(void)
 		check_recovered(a);
 }
 
-static void history_play(void)
+/* Decides whether the history is one of those that data.h, life.h or follow.h describe. */
+static void kind_choose(void)
 {
 	const struct history_options *o = history.options;
 	bool data = o->data || o->backups;
@@ -459,6 +460,14 @@ static void history_play(void)
 	history.protects = life.active || data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
 	if (!history.protects && (o->follow || o->seed % PROTECTS_EVERY == FOLLOWS_AT))
 		following.kind = chance(50) ? FOLLOWS_TAG : FOLLOWS_BRANCH;
+}
+
+static void history_play(void)
+{
+	const struct history_options *o = history.options;
+
+	if (!o->rollbacks)
+		kind_choose();
 	history.managers = chance(following.kind ? 25 : 12) ? 3 : 1;
 	managers_start();
 	hosts_start();
@@ -466,6 +475,13 @@ static void history_play(void)
 	time_pass(3 * SECOND);
 	if (life.active) {
 		life_play();
+		return;
+	}
+	if (o->rollbacks) {
+		apps_choose();
+		rollbacks_play();
+		idle();
+		recover();
 		return;
 	}
 	setup();

@@ -89,8 +89,8 @@ struct release {
 	const struct release *image; /* a migration: the release whose image it has */
 	/* The rest is the checks' record. */
 	const struct release *needs; /* the release of the dependency that it was deployed with */
-	bool good, started;
-	bool was_serving; /* all its tasks were ready when a stack's deployment replaced it */
+	bool good, started, was_ready;
+	bool was_serving; /* all its tasks were ready when it was replaced */
 	bool was_spared;  /* a job: a rollback on failure has left it in the stack */
 	bool rejected;    /* its latest deployment has failed, or was aborted */
 };
@@ -183,6 +183,9 @@ struct host {
 	struct control_request *reports; /* statuses that have not been sent yet */
 };
 
+/* What the latest command rolls back to. */
+enum undo { UNDO_NOTHING, UNDO_TO_GOOD, UNDO_TO_PREVIOUS };
+
 struct history {
 	struct sim sim;
 	const struct history_options *options;
@@ -200,15 +203,16 @@ struct history {
 	enum standby_kind standby; /* the swarm's setting */
 	bool clocks_jumped;
 	uint64_t jump_at,
-		earlier_jump_at;   /* when the clocks last jumped forward, and before that */
-	bool faulty;               /* the history has faults */
-	unsigned open_faults;      /* that have not been repaired yet */
-	unsigned faults_fired;     /* also those that disturb no deployment */
-	uint64_t fault_at;         /* when a fault last began or ended */
-	unsigned load;             /* on the web server, in tasks that it would keep busy */
-	bool requesting;           /* a command awaits its response */
-	bool applying;             /* the next batch is that command's */
-	bool rolling_back;         /* the next batch rolls the stack back */
+		earlier_jump_at; /* when the clocks last jumped forward, and before that */
+	bool faulty;             /* the history has faults */
+	unsigned open_faults;    /* that have not been repaired yet */
+	unsigned faults_fired;   /* also those that disturb no deployment */
+	uint64_t fault_at;       /* when a fault last began or ended */
+	unsigned load;           /* on the web server, in tasks that it would keep busy */
+	bool requesting;         /* a command awaits its response */
+	bool applying;           /* the next batch is that command's */
+	bool rolling_back;       /* the next batch rolls the stack back */
+	enum undo undoing;
 	bool guarded;              /* the stack must be rolled back if its deployment fails */
 	unsigned data;             /* the latest write to any copy of the volume */
 	const struct host *chosen; /* to which the operator has last bound the database */
@@ -350,6 +354,9 @@ const struct service *app_service(const struct store *s, const struct app *a);
 /* Returns how many tasks the service should have now, or 0 for a job. */
 unsigned app_wanted(const struct store *s, const struct service *service);
 
+/* Returns whether the app is scaled to 0. */
+bool app_is_stopped(const struct app *a);
+
 /* Returns whether the drain of one host may leave a task of the app without a replacement. */
 static inline bool app_needs_each_host(const struct app *a)
 {
@@ -469,6 +476,14 @@ bool service_is_unsettled(const struct service *s);
 bool app_is_unsettled(const struct app *a);
 /* Returns whether a check is waiting for a condition to last long enough. */
 bool checks_are_pending(void);
+
+/* ---- steps_rollback.c ---- */
+
+/* Checks the release and the scale of a service that a batch has changed, if that is a rollback. */
+void check_rollback_change(const struct app *a, const struct service *old,
+			   const struct service *cur);
+/* Takes the steps of a history of rollbacks. The apps are chosen, and nothing is deployed. */
+void rollbacks_play(void);
 
 /* ---- steps_providers.c ---- */
 

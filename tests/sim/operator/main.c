@@ -24,13 +24,13 @@
 struct args {
 	uint64_t first, last;
 	const char *expect; /* exit with 0 at the first seed that fails this check */
-	bool trace, keep_going, twice, inside, data, follow, life, backups, impact;
+	bool trace, keep_going, twice, inside, data, follow, life, backups, impact, rollbacks;
 };
 
 static const char usage[] =
 	"usage: shoal-sim-operator --seeds A..B [--keep-going] [--fault NAME] [--expect CHECK]\n"
 	"                          [--trace] [--twice] [--inside] [--data] [--follow] [--life]\n"
-	"                          [--backups] [--impact]\n";
+	"                          [--backups] [--impact] [--rollbacks]\n";
 
 static int parse_seeds(const char *text, struct args *a)
 {
@@ -48,19 +48,13 @@ static int parse_seeds(const char *text, struct args *a)
 static int parse(int argc, char **argv, struct args *a)
 {
 	static const struct option options[] = {
-		{"seeds", required_argument, NULL, 's'},
-		{"fault", required_argument, NULL, 'f'},
-		{"expect", required_argument, NULL, 'e'},
-		{"keep-going", no_argument, NULL, 'k'},
-		{"trace", no_argument, NULL, 't'},
-		{"twice", no_argument, NULL, '2'},
-		{"inside", no_argument, NULL, 'i'},
-		{"data", no_argument, NULL, 'd'},
-		{"follow", no_argument, NULL, 'w'},
-		{"life", no_argument, NULL, 'l'},
-		{"backups", no_argument, NULL, 'b'},
-		{"impact", no_argument, NULL, 'm'},
-		{0},
+		{"seeds", required_argument, NULL, 's'},  {"fault", required_argument, NULL, 'f'},
+		{"expect", required_argument, NULL, 'e'}, {"keep-going", no_argument, NULL, 'k'},
+		{"trace", no_argument, NULL, 't'},        {"twice", no_argument, NULL, '2'},
+		{"inside", no_argument, NULL, 'i'},       {"data", no_argument, NULL, 'd'},
+		{"follow", no_argument, NULL, 'w'},       {"life", no_argument, NULL, 'l'},
+		{"backups", no_argument, NULL, 'b'},      {"impact", no_argument, NULL, 'm'},
+		{"rollbacks", no_argument, NULL, 'r'},    {0},
 	};
 	int c, rc = -EINVAL;
 
@@ -78,6 +72,7 @@ static int parse(int argc, char **argv, struct args *a)
 		a->life = a->life || c == 'l';
 		a->backups = a->backups || c == 'b';
 		a->impact = a->impact || c == 'm';
+		a->rollbacks = a->rollbacks || c == 'r';
 		a->twice = a->twice || c == '2';
 		a->inside = a->inside || c == 'i';
 	}
@@ -93,6 +88,7 @@ static void run_once(const struct args *a, uint64_t seed, struct history_result 
 						.life = a->life,
 						.backups = a->backups,
 						.impact = a->impact,
+						.rollbacks = a->rollbacks,
 						.keep_going = a->keep_going};
 	char *failure = shared->failures[CHECK_SIMULATION];
 	const size_t size = sizeof shared->failures[0];

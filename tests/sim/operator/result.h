@@ -12,6 +12,8 @@ enum check {
 	CHECK_WRONG_COPY,
 	CHECK_NO_WARNING,
 	CHECK_ROLLBACK_TARGET,
+	CHECK_ROLLBACK_UNSERVED,
+	CHECK_ROLLBACK_SCALE,
 	CHECK_WRONG_UNDO,
 	CHECK_UNWANTED_RELEASE,
 	CHECK_DEPENDENCY,
@@ -78,7 +80,8 @@ struct history_options {
 	bool data;       /* the history is one of those that data.h describes, whatever its seed */
 	bool follow;     /* the same for follow.h */
 	bool life;       /* the same for life.h */
-	bool backups;    /* the same for backups.h; no seed is one without this */
+	bool rollbacks;  /* the same for steps_rollback.c; no seed is one without this */
+	bool backups;    /* the same for backups.h */
 	bool impact;     /* it ends with a predicted loss; see impact.c */
 	bool keep_going; /* continue after a failed check */
 };

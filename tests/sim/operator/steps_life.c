@@ -462,11 +462,6 @@ static void hosts_activate(void)
 /* Returns whether `shoal status` lets the operator count on a failover. */
 static bool failover_is_promised(void)
 {
-	const struct service *s = life_service(db);
-
-	/* The status omits a slot that a rollback has scaled to 0. */
-	if (s && !service_replicas(&s->spec) && life_standby() && !host_fits(life_standby()))
-		return false;
 	return life_standby() && !problem_is_listed("standby", "") &&
 	       !problem_is_listed("failover-unavailable", "");
 }

@@ -57,13 +57,18 @@ static inline int teardown(void **state)
 }
 
 /* Returns the request's status or the code of its first error, whose message is left in `last`. */
+static bool restores_secrets; /* in the next request */
+
 static inline int submit(const char *token, enum control_op op)
 {
 	struct caller caller = {.kind = token ? CALLER_TOKEN : CALLER_SOCKET,
 				.token = unconst(token),
 				.name = unconst(token)};
-	struct control_request r = {
-		.op = op, .stack = &request, .caller = &caller, .check = check_index};
+	struct control_request r = {.op = op,
+				    .stack = &request,
+				    .caller = &caller,
+				    .check = check_index,
+				    .restore_secrets = restores_secrets};
 	struct store *fork = store_fork(store);
 	struct store_result applied;
 	struct changes out;
@@ -90,6 +95,7 @@ static inline int submit(const char *token, enum control_op op)
 	changes_done(&out);
 	store_free(fork);
 	table_done(&stack_request_table, &request);
+	restores_secrets = false;
 	return rc;
 }
 
@@ -99,6 +105,12 @@ static inline int restore(const char *token, uint64_t number)
 {
 	request.to_version = number;
 	return submit(token, CONTROL_STACK_ROLLBACK);
+}
+
+static inline int restore_with_secrets(const char *token, uint64_t number)
+{
+	restores_secrets = true;
+	return restore(token, number);
 }
 
 static inline struct service_spec *add(const char *name, const char *members)

@@ -80,7 +80,7 @@ static void a_rollback_swaps_the_specifications(void **state)
 	svc = store_service(s, id);
 	assert_string_equal(svc->spec.task.container->image, "one");
 	assert_string_equal(svc->previous_spec->task.container->image, "two");
-	assert_int_equal(service_replicas(&svc->spec), 3);
+	assert_int_equal(service_replicas(&svc->spec), 5);
 	assert_int_equal(svc->template_version, first);
 	assert_int_equal(svc->update_status->state, UPDATE_ROLLBACK_STARTED);
 	assert_string_equal(svc->update_status->message, "manually requested rollback");

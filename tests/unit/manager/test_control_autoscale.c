@@ -126,8 +126,8 @@ static void a_rollback_keeps_the_number(void **state)
 	assert_int_equal(replicas(s), 3);
 	assert_null(web(s)->autoscale);
 	assert_ok(roll_back(s), &last);
-	assert_int_equal(replicas(s), 6);
-	assert_int_equal(web(s)->autoscale->requested, 6);
+	assert_int_equal(replicas(s), 3);
+	assert_int_equal(web(s)->autoscale->requested, 3);
 	assert_ok(roll_back(s), &last);
 	assert_int_equal(replicas(s), 3);
 	assert_null(web(s)->autoscale);

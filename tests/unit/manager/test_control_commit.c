@@ -288,7 +288,7 @@ static void a_rollback_warns_of_the_earlier_value_of_a_secret(void **state)
 	assert_true(warns_of("shop_key"));
 }
 
-static void a_rollback_warns_of_a_secret_variable_that_has_changed_since(void **state)
+static void a_rollback_restores_a_changed_secret_variable_only_on_request(void **state)
 {
 	struct stack_follow *f = object_clone(&followed()->o);
 
@@ -300,7 +300,11 @@ static void a_rollback_warns_of_a_secret_variable_that_has_changed_since(void **
 	assert_false(warns_of("PASSWORD"));
 	assert_done(on_object(ADMIN, CONTROL_FOLLOW_RESUME, "shop"));
 	commit_secret("two", "V=2");
-	assert_done(restore(ADMIN, 1));
+	assert_done(restore(ADMIN, 1)); /* only a secret of the stack has the value */
+	assert_done(on_object(ADMIN, CONTROL_FOLLOW_RESUME, "shop"));
+	commit_secret("three", "V=three");
+	assert_fails(restore(ADMIN, 1), -EINVAL, "--restore-secrets");
+	assert_done(restore_with_secrets(ADMIN, 1));
 	assert_true(warns_of("PASSWORD"));
 }
 
@@ -583,7 +587,7 @@ int main(void)
 		COMMIT_TEST(a_migration_drifts_with_another_tag_but_not_with_another_digest),
 		COMMIT_TEST(a_new_service_gets_the_digest_of_the_migration_with_its_tag),
 		COMMIT_TEST(a_rollback_warns_of_the_earlier_value_of_a_secret),
-		COMMIT_TEST(a_rollback_warns_of_a_secret_variable_that_has_changed_since),
+		COMMIT_TEST(a_rollback_restores_a_changed_secret_variable_only_on_request),
 		COMMIT_TEST(an_input_needs_its_feature_level),
 	};
 

@@ -198,7 +198,7 @@ static void a_rollback_restores_services_with_their_builds_and_skips_canaries(vo
 	assert_null(service_of("shop_old"));
 	pin("shop_web", BUILD_B);
 	assert_done(deploy(ADMIN, "{'Name':'shop_manual'}"));
-	assert_done(restore(ADMIN, 0));
+	assert_done(restore(ADMIN, 1));
 	assert_int_equal(stack_version_find(store, "shop", 3)->restores, 1);
 	assert_true(!service_of("shop_new") && service_of("shop_manual"));
 	assert_null(service_canary(service_of("shop_web")));
@@ -216,7 +216,7 @@ static void a_rollback_restores_configs_but_only_secrets_that_still_exist(void *
 	add_all("2", "b");
 	assert_done(apply("ci"));
 	assert_int_equal(result->objects.v[1].action, STACK_ROTATE);
-	assert_done(restore("ci", 1));
+	assert_done(restore_with_secrets("ci", 1));
 	assert_int_equal(first_byte(KIND_SECRET, web()->secrets.v[0].id), '1');
 	assert_int_equal(first_byte(KIND_CONFIG, web()->configs.v[0].id), 'a');
 	assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));
@@ -235,7 +235,7 @@ static void a_withheld_secret_keeps_the_value_of_the_stacks_services(void **stat
 	assert_done(apply("ci"));
 	add_all("2", "a");
 	assert_done(apply("ci"));
-	assert_done(restore("ci", 1));
+	assert_done(restore_with_secrets("ci", 1));
 	add("new", USES_ALL);
 	add_all("", "a");
 	assert_done(apply("ci"));

@@ -216,7 +216,8 @@ static void a_version_that_is_deployed_again_can_fail_again(void **state)
 static void an_earlier_retry_does_not_fail_a_rollback_to_its_version(void **state)
 {
 	unnoticed_retry_roll_back();
-	assert_ok(roll_back(false), &error);
+	assert_ok(request("web", (struct control_request){.to_version = 2}), &error);
+	pass(30 * NS_PER_SEC);
 	assert_update("web", ROLLBACK_COMPLETED);
 	assert_serving("flaky", 1);
 }

@@ -208,14 +208,16 @@ static void check_converged(struct controllers *c)
 			assert_int_equal(s->endpoint.vips.n, 1);
 	}
 	store_walk_kind(&w, c->store, KIND_TEMPLATE);
-	while ((template = store_walk_next(&w)))
-		assert_true(store_service(c->store, template->service) &&
-			    (store_service(c->store, template->service)->template_version ==
-				     template->template_version ||
-			     service_good_template(store_service(c->store, template->service)) ==
-				     template->template_version ||
-			     store_template_users(c->store, template->service,
-						  template->template_version)));
+	while ((template = store_walk_next(&w))) {
+		const struct service *owner = store_service(c->store, template->service);
+		uint64_t version = template->template_version;
+
+		assert_true(owner && (owner->template_version == version ||
+				      service_good_template(owner) == version ||
+				      (service_is_untried(owner) &&
+				       owner->deployment->good_template == version) ||
+				      store_template_users(c->store, template->service, version)));
+	}
 }
 
 /* Removes unmet dependencies, since the awaited service may have been removed or have exited. */

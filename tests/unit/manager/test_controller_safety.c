@@ -31,7 +31,7 @@ static void the_last_good_version_outlasts_the_history(void **state)
 	assert_serving("v1", 1);
 }
 
-static void a_rollback_skips_a_failed_version_but_dockers_does_not(void **state)
+static void a_rollback_skips_a_failed_version_also_with_dockers_client(void **state)
 {
 	create(web_make(1, "pause", "stop-first"));
 	deploy("crash");
@@ -41,7 +41,7 @@ static void a_rollback_skips_a_failed_version_but_dockers_does_not(void **state)
 	deploy("crash");
 	deploy("v4");
 	assert_ok(roll_back(false), &error);
-	assert_string_equal(named("web")->spec.task.container->image, "crash");
+	assert_serving("v1", 1);
 }
 
 static void a_rollback_after_scaling_undoes_the_release_and_keeps_the_scale(void **state)
@@ -55,6 +55,28 @@ static void a_rollback_after_scaling_undoes_the_release_and_keeps_the_scale(void
 	submit(s);
 	assert_ok(roll_back(true), &error);
 	assert_serving("v1", 3);
+}
+
+static void scale(uint64_t replicas)
+{
+	struct service *s = edit("web", NULL);
+
+	*s->spec.mode.replicated->replicas = replicas;
+	submit(s);
+	pass(MINUTE);
+}
+
+static void a_version_that_has_only_succeeded_without_replicas_has_not_served(void **state)
+{
+	create(web_make(1, "pause", "stop-first"));
+	scale(0);
+	deploy("untried");
+	deploy("crash");
+	scale(1);
+	assert_int_not_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+	deploy("v4");
+	assert_ok(roll_back(true), &error);
+	assert_serving("v1", 1);
 }
 
 static void a_rollback_undoes_a_label_that_was_set_during_a_deployment(void **state)
@@ -581,7 +603,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(an_automatic_rollback_skips_a_version_that_never_worked),
 		CASE(the_last_good_version_outlasts_the_history),
-		CASE(a_rollback_skips_a_failed_version_but_dockers_does_not),
+		CASE(a_rollback_skips_a_failed_version_also_with_dockers_client),
+		CASE(a_version_that_has_only_succeeded_without_replicas_has_not_served),
 		CASE(a_rollback_undoes_a_label_that_was_set_during_a_deployment),
 		CASE(a_label_during_an_update_does_not_bring_back_a_failed_version),
 		CASE(a_second_abort_changes_nothing),

@@ -94,10 +94,12 @@ static void a_rollback_to_the_last_good_version_falls_back_with_a_warning(void *
 		{.op = CONTROL_STACK_ROLLBACK, .stack = &(struct stack_request){0}}};
 
 	for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
-		assert_int_equal(check(FEATURE_SAFE_UPDATES, requests[i]), 0);
+		assert_int_equal(check(FEATURE_LEVEL, requests[i]), 0);
 		assert_null(warning);
+		assert_int_equal(check(FEATURE_SAFE_UPDATES, requests[i]), 0);
+		assert_non_null(strstr(warning, "values of secrets"));
 		assert_int_equal(check(FEATURE_SAFE_UPDATES - 1, requests[i]), 0);
-		assert_non_null(warning);
+		assert_non_null(strstr(warning, "no last good version"));
 	}
 }
 

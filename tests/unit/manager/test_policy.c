@@ -265,7 +265,13 @@ static void secrets_rotate_within_a_stack(void **state)
 	assert_done(secret_put("ci", KIND_SECRET, own, "2"));
 	assert_done(secret_put(ADMIN, KIND_SECRET, shared, "2"));
 	assert_done(deploy("ci", spec));
-	assert_done(roll_back("ci")); /* to both predecessors */
+	assert_done(ask_as(
+		"ci", (struct control_request){/* to both predecessors */
+					       .op = CONTROL_SERVICE_UPDATE,
+					       .id = unconst("shop_web"),
+					       .version = service_of("shop_web")->o.version.index,
+					       .rollback = true,
+					       .restore_secrets = true}));
 	assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));
 	assert_done(on_object("ci", CONTROL_SECRET_REMOVE, "shop_key"));
 }

@@ -187,6 +187,22 @@ static void a_rollback_looks_past_changes_of_other_labels_than_routes(void **sta
 	assert_pair("V=1", "V=2");
 }
 
+static void a_label_and_a_failed_update_after_it_do_not_undo_the_release_before(void **state)
+{
+	struct service_spec *spec;
+
+	pair_succeed("V=1", "V=1");
+	pair_succeed("V=2", "V=2");
+	spec = table_dup(&service_spec_table, &service_of("shop_web")->spec);
+	strmap_set(&spec->labels, "note", "a");
+	assert_done(deploy_spec(ADMIN, spec));
+	update_one("shop_side", "V=3");
+	assert_history("1:succeeded 2:succeeded 3:succeeded");
+	roll_back_one("shop_side");
+	assert_done(restore("ci", 0));
+	assert_pair("V=2", "V=2");
+}
+
 static void a_stack_stays_where_the_rollback_of_a_service_has_left_it(void **state)
 {
 	pair_succeed("V=1", "V=1");
@@ -301,7 +317,7 @@ static void a_rollback_on_failure_does_not_return_to_a_spec_that_has_failed(void
 	conclude("shop_side", BAD);
 	assert_done(guard_fire("ci", RECORD_INDEX));
 	assert_pair("V=1", "V=3");
-	assert_true(warned("returns to its own version 1"));
+	assert_true(warned("returns to the last settings that did"));
 	assert_false(stack_version_find(store, "shop", 0)->content.source.n);
 }
 
@@ -413,6 +429,7 @@ int main(void)
 		STACK_TEST(another_caller_or_a_long_gap_begins_a_new_version),
 		STACK_TEST(scaling_and_restarts_are_no_versions),
 		STACK_TEST(a_rollback_looks_past_changes_of_other_labels_than_routes),
+		STACK_TEST(a_label_and_a_failed_update_after_it_do_not_undo_the_release_before),
 		STACK_TEST(a_stack_stays_where_the_rollback_of_a_service_has_left_it),
 		STACK_TEST(the_source_and_the_last_good_version_outlast_many_updates),
 		STACK_TEST(only_a_new_build_of_the_same_tag_keeps_the_source),

@@ -39,7 +39,7 @@ static void a_rollback_is_refused_if_all_earlier_versions_have_failed(void **sta
 {
 	release(1, DEPLOYMENT_FAILED);
 	release(2, DEPLOYMENT_FAILED);
-	assert_fails(restore("ci", 0), -ENOENT, "all its earlier versions have failed");
+	assert_fails(restore("ci", 0), -ENOENT, "none of its earlier versions has succeeded");
 }
 
 static void an_unfinished_rollback_still_rules_out_what_it_has_undone(void **state)
@@ -202,6 +202,15 @@ static void a_creation_that_waited_in_vain_resumes_when_its_dependency_comes(voi
 	assert_history("1:failed 2:failed 3:progressing");
 }
 
+static void a_rollback_releases_an_unchanged_service_that_waits_for_a_dependency(void **state)
+{
+	pair_deploy("V=1", "V=1");
+	pair_deploy("V=2", "V=1");
+	assert_true(service_is_held(service_of("shop_web")));
+	assert_done(restore("ci", 1));
+	assert_false(service_is_held(service_of("shop_web")));
+}
+
 static void migration_deploy(const char *members)
 {
 	add("job", members);
@@ -356,6 +365,7 @@ int main(void)
 		STACK_TEST(versions_of_an_earlier_release_get_the_results_of_their_services),
 		STACK_TEST(a_paused_service_resumes_only_when_its_dependency_is_replaced),
 		STACK_TEST(a_creation_that_waited_in_vain_resumes_when_its_dependency_comes),
+		STACK_TEST(a_rollback_releases_an_unchanged_service_that_waits_for_a_dependency),
 		STACK_TEST(a_rollback_runs_no_job_but_the_next_deployment_does),
 		STACK_TEST(a_failed_update_of_a_job_is_no_good_version_after_the_next),
 		STACK_TEST(a_rollback_on_failure_undoes_only_its_own_deployment_once),
