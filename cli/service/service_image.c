@@ -9,6 +9,7 @@
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
+#include "cli/message.h"
 
 static void platforms_clear(struct task_spec *task)
 {
@@ -133,10 +134,10 @@ void service_image_pin(struct cli *c, struct task_spec *task)
 	struct err e = ERR_INIT;
 
 	if (service_image_pin_strictly(c, task, &e) < 0)
-		(void)fprintf(c->err,
-			      "warning: cannot pin %s to a digest, so the swarm will resolve the "
-			      "tag itself: %s\n",
-			      task->container->image, err_text(&e));
+		cli_message(c,
+			    "warning: cannot pin %s to a digest, so the swarm will resolve the "
+			    "tag itself: %s",
+			    task->container->image, err_text(&e));
 }
 
 int service_image_find(struct cli *c, const char *image, struct err *e)
