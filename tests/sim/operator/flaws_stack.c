@@ -31,6 +31,12 @@ const struct stack_version *wrap_stack_rollback_target(const struct store *s, co
 	return v || flaw != FLAW_UNSERVED_COUNTS ? v : stack_version_find(s, stack, 1);
 }
 
+WRAP(stack_service_was_good);
+bool wrap_stack_service_was_good(const struct stack_conclusion *c, const char *name)
+{
+	return flaw == FLAW_UNSERVED_COUNTS || real_stack_service_was_good(c, name);
+}
+
 WRAP(stack_unchanged_set);
 void wrap_stack_unchanged_set(const struct stack_change *x, const struct stack_version *previous,
 			      struct stack_version *v)

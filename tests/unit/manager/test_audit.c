@@ -107,7 +107,7 @@ static void a_write_and_its_record_share_a_batch(void **state)
 	r.version = record->o.version.index;
 	assert_true(execute(s, &r, NOW_NS));
 	assert_string_equal(newest(s, AUDIT_SWARM, &count)->detail,
-			    "rollback, scale 5 to 3, image nginx");
+			    "rollback, image nginx");
 
 	r.op = CONTROL_SERVICE_REMOVE;
 	r.caller = NULL;
