@@ -104,7 +104,6 @@ static bool attach_out_flush(struct attaching *a)
 /* Replay */
 
 static void stream_begin(struct attaching *a);
-static void fail_inband(struct attaching *a, const struct err *e);
 
 static void attach_finish(struct attaching *a)
 {
@@ -130,10 +129,14 @@ static void replay_end(void *arg, const struct err *e)
 	struct attaching *a = arg;
 
 	engine_logs_close(TAKE_PTR(a->logs));
-	if (e)
-		fail_inband(a, e);
-	else if (attach_out_flush(a))
+	if (e) {
+		auto_free char *text = xasprintf("%s\n", err_text(e));
+
+		attach_out_add(a, FRAME_ERROR, text, strlen(text));
+		attach_finish(a);
+	} else if (attach_out_flush(a)) {
 		stream_begin(a);
+	}
 }
 
 static bool replay_begin(struct attaching *a, struct err *e)

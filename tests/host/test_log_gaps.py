@@ -68,6 +68,17 @@ def test_a_follower_gets_files_that_were_deleted_while_it_paused(paused, kind, f
     assert [int(reader.stdout.readline().split()[0]) for _ in range(30000)] == list(range(1, 30001))
 
 
+def test_an_attach_ends_with_an_error_frame_if_its_replay_lacks_lines(daemon, name):
+    container = daemon.docker("run", "-d", "--net=none", "--name", name, IMAGE, "echo", "last")
+    daemon.docker("wait", name)
+    (daemon.root / "data/containers" / container / f"{container}-json.log.1.gz").write_text("damaged\n")
+    sock, got = daemon.hijack(f"/containers/{name}/attach?logs=1&stdout=1")
+    with sock, sock.makefile("rb") as rest:
+        got += rest.read()
+    assert got.startswith(b"\1\0\0\0\0\0\0\5last\n\3\0\0\0") and b"is damaged" in got
+    daemon.docker("rm", name)
+
+
 @pytest.mark.parametrize("flags, files", [([], 5), (["--log-opt=max-file=2"], 2), (["--log-opt=max-size=-1"], 1)])
 def test_a_log_is_rotated_by_default(daemon, name, flags, files):
     script = "yes $(printf %01000d 0) | head -c 60m"
