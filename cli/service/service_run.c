@@ -187,7 +187,9 @@ static void run_streams_forward(struct service_run *r)
 	 */
 	if (rc == 0 || run_signal)
 		return;
-	r->abandoned = !opened || a->tty || a->input_partial;
+	/* If only stdout has failed, closing would end the input after the bytes that were peeked.
+	 */
+	r->abandoned = !opened || a->tty || a->input_partial || (a->peeked && rc == -EPIPE);
 	if (r->abandoned)
 		return;
 	attached_close(a);

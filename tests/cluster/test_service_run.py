@@ -92,6 +92,14 @@ def test_input_is_consumed_once_and_its_failure_is_reported(swarm):
 
 
 @pytest.mark.slow
+def test_a_failed_output_does_not_end_the_input_early(swarm):
+    (swarm.base / "dump").write_bytes(bytes(100_000))
+    done = in_shell(swarm, "run sh -c 'echo restoring; cat >/dev/null; touch /data/restored' <dump >/dev/full")
+    assert done.returncode == 125 and b"stopping the task" in done.stderr, done.stderr
+    succeeds(run(swarm, "test ! -e /data/restored"))
+
+
+@pytest.mark.slow
 def test_an_open_pipe_without_data_does_not_delay_the_end(swarm):
     with subprocess.Popen([*command(swarm), "echo", "ran"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
         assert (client.wait(180), client.stdout.read()) == (0, b"ran\n")
