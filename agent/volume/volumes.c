@@ -313,7 +313,8 @@ int volume_external_check(const struct engine *engine, char *name, struct err *e
 
 	if (volume_is_local(root, name))
 		return 0;
-	rc = plugin_volume_ensure(engine->plugins, &(struct volume){.name = name}, &plugin, err);
+	rc = plugin_volume_ensure(engine->plugins, &(struct volume){.name = name, .named = true},
+				  &plugin, err);
 	if (rc < 0 || plugin)
 		return MIN_OF(rc, 0);
 	return err_set(err, -EAGAIN,
