@@ -21,7 +21,7 @@ LIBRARIES = {
 }
 # The program counts with its whole size. Its resident part differs by 200 KB from start to start, because the kernel
 # maps the neighbours of a page that is used, and address randomization decides which those are.
-PROGRAM_KB = 5100  # it has about 5,050
+PROGRAM_KB = 5100  # it has about 5,090
 IDLE_KB = 3750  # anonymous memory; a manager has about 3,500
 USED_KB = 4500  # after it has run containers; about 4,050
 
