@@ -11,6 +11,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
 #include "model/wire/spec_diff.h"
@@ -133,10 +134,10 @@ int service_rollback_target(struct cli *c, const struct flags *f, const char **r
 	rc = versions_get(c, f->args[0], &(struct strs){0}, &all, e);
 	LIST_EACH (v, &all.versions)
 		if (v->number == (uint64_t)flag_get(f, "to")->number && v->image_absent)
-			(void)fprintf(c->err,
-				      "warning: the image of version %s is not on this manager; "
-				      "its tasks fail unless another node has it\n",
-				      *ret);
+			cli_message(c,
+				    "warning: the image of version %s is not on this manager; "
+				    "its tasks fail unless another node has it",
+				    *ret);
 	table_done(&version_list_table, &all);
 	return rc;
 }

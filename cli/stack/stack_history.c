@@ -14,6 +14,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
+#include "cli/message.h"
 #include "cli/stack/stack_follow.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
@@ -165,12 +166,11 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 	if (!flag_true(f, "quiet") && !filters->n &&
 	    stack_follows_get(c, f->args[0], &follows, &e) < 0 &&
 	    e.code != -ENOENT) /* an older daemon lacks the route */
-		(void)fprintf(c->err, "warning: commits without a version may be missing: %s\n",
-			      err_text(&e));
+		cli_message(c, "warning: commits without a version may be missing: %s",
+			    err_text(&e));
 	if (!all.list.n && !follows.list.n && !filters->n)
-		(void)fprintf(c->err,
-			      "The stack %s has no versions; `shoal stack deploy` records them.\n",
-			      f->args[0]);
+		cli_message(c, "The stack %s has no versions; `shoal stack deploy` records them.",
+			    f->args[0]);
 	person_filter_hint(c, f, all.list.n);
 	listing_init(&l, history_columns, ARRAY_LEN(history_columns), "Version");
 	LIST_EACH (v, &all.list) {
@@ -212,12 +212,9 @@ int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
 			return cli_fail(c, &e);
 		(void)poll(NULL, 0, waits ? PROGRESS_POLL_MS : 0);
 	}
-	if (message) {
-		auto_free char *text = text_plain(message, "");
-
-		(void)fprintf(c->err, "Version %" PRIu64 " of stack %s has failed: %s\n", version,
-			      stack, text);
-	}
+	if (message)
+		cli_message(c, "Version %" PRIu64 " of stack %s has failed: %s", version, stack,
+			    message);
 	return message != NULL;
 }
 
@@ -348,30 +345,23 @@ static void export_explain(struct cli *c, const char *stack, const struct compos
 
 static void export_warn(struct cli *c, const struct stored_view *v)
 {
-	STRS_EACH (what, &v->unexpressed) {
-		auto_free char *text = text_plain(what, "");
-
-		(void)fprintf(c->err, "warning: the file cannot express %s\n", text);
-	}
-	LIST_EACH (shipped, &v->source.shipped) {
-		auto_free char *path = text_plain(shipped->key, "");
-
-		(void)fprintf(c->err, "warning: %s is shipped, so the export lacks its content\n",
-			      path);
-	}
+	STRS_EACH (what, &v->unexpressed)
+		cli_message(c, "warning: the file cannot express %s", what);
+	LIST_EACH (shipped, &v->source.shipped)
+		cli_message(c, "warning: %s is shipped, so the export lacks its content",
+			    shipped->key);
 	if (v->generated)
 		return;
 	LIST_EACH (d, &v->drift)
 		if (d->network || d->volume)
-			(void)fprintf(c->err,
-				      "warning: the %s %s has other settings than the source\n",
-				      d->network ? "network" : "volume",
-				      d->network ? d->network : d->volume);
+			cli_message(c, "warning: the %s %s has other settings than the source",
+				    d->network ? "network" : "volume",
+				    d->network ? d->network : d->volume);
 		else
-			(void)fprintf(c->err,
-				      "warning: the service %s differs from the source (%s); "
-				      "--generate exports what is running\n",
-				      str_or_empty(d->service), str_or_empty(d->state));
+			cli_message(c,
+				    "warning: the service %s differs from the source (%s); "
+				    "--generate exports what is running",
+				    str_or_empty(d->service), str_or_empty(d->state));
 }
 
 static int export_write(struct cli *c, const struct flags *f, const struct compose_source *s,
@@ -397,9 +387,9 @@ static int export_write(struct cli *c, const struct flags *f, const struct compo
 			return err_set(e, -EMSGSIZE, "cannot print the source: it is too large");
 		text = buf_text(&json);
 	} else if (s->files.n + s->binary_files.n + s->variables.n + s->profiles.n > 1) {
-		(void)fputs("warning: the stack has further files, variables or profiles; --output "
-			    "DIRECTORY exports them too\n",
-			    c->err);
+		cli_message(c,
+			    "warning: the stack has further files, variables or profiles; --output "
+			    "DIRECTORY exports them too");
 	}
 	plain = isatty(fileno(c->out)) ? text_plain_lines(text) : NULL;
 	(void)fputs(plain ? plain : text, c->out);

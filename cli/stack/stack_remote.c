@@ -12,6 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/text/utf8.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "model/compose/source.h"
 #include "cli/image/credentials.h"
@@ -96,10 +97,10 @@ static void message_print(struct cli *c, const char *prefix, const struct compos
 	auto_free char *text = text_plain_lines(str_or_empty(m->message));
 
 	if (*file)
-		(void)fprintf(c->err, "%s%s:%" PRIu32 ":%" PRIu32 ": %s\n", prefix, file, m->line,
-			      m->column, text);
+		cli_message_lines(c, "%s%s:%" PRIu32 ":%" PRIu32 ": %s", prefix, file, m->line,
+				  m->column, text);
 	else
-		(void)fprintf(c->err, "%s%s\n", prefix, text);
+		cli_message_lines(c, "%s%s", prefix, text);
 }
 
 static bool object_is(const struct remote_object *o, const char *kind, const char *action)
@@ -289,10 +290,10 @@ static int deploy_decline(struct cli *c, const struct flags *f, const char *why)
 	}
 	if (!why)
 		return STACK_REMOTE_DECLINED;
-	(void)fprintf(c->err,
-		      "warning: the stack is deployed one object at a time, and gets no version, "
-		      "because %s\n",
-		      why);
+	cli_message(c,
+		    "warning: the stack is deployed one object at a time, and gets no version, "
+		    "because %s",
+		    why);
 	return STACK_REMOTE_DECLINED;
 }
 
