@@ -90,7 +90,8 @@ def test_a_worker_joins_and_the_leader_is_killed(swarm):
     swarm.wait_ended(leader)
     swarm.tool("start", leader)
     wait_for("its end", lambda: web.status()["State"] == "completed", 30)
-    assert web.status()["Moved"] == 3 and web.status()["Failed"] == 0, web.status()
+    assert web.status()["Moved"] == 3 and web.status()["Failed"] == 0, (web.status(), [
+        task["Status"] for task in swarm.get(web.via, "/tasks") if task["DesiredState"] != "running"])
     assert web.look()[worker] == 3
     wait_for("all managers are there", lambda: 3 == sum(
         n.get("ManagerStatus", {}).get("Reachability") == "reachable"
