@@ -187,9 +187,9 @@ static void run_streams_forward(struct service_run *r)
 	 */
 	if (rc == 0 || run_signal)
 		return;
-	/* If only stdout has failed, closing would end the input after the bytes that were peeked.
-	 */
-	r->abandoned = !opened || a->tty || a->input_partial || (a->peeked && rc == -EPIPE);
+	/* Unless the connection is lost, closing it would end the input and discard the output. */
+	r->abandoned =
+		!opened || a->tty || a->input_partial || (rc != -ECONNRESET && rc != -ECONNABORTED);
 	if (r->abandoned)
 		return;
 	attached_close(a);
@@ -205,6 +205,8 @@ static int run_result(const struct service_run *r, struct err *e)
 	auto_free char *plain = xasprintf("task: non-zero exit (%d)", code);
 	bool exited =
 		s->state == TASK_COMPLETE || (s->state == TASK_FAILED && code > 0 && code < 256);
+	/* The node kills a command that reads input whose end was lost. */
+	bool cut = r->output.code && code == 128 + SIGKILL;
 
 	if (!exited && run_stopped(r))
 		(void)err_set(e, -ECANCELED, "the task was stopped: %s%s%s", run_stopped(r),
@@ -212,11 +214,14 @@ static int run_result(const struct service_run *r, struct err *e)
 	else if (!exited || (*why && strcmp(why, plain) != 0))
 		(void)err_set(e, -EIO, "the task failed: %s",
 			      *why ? why : task_state_name(s->state));
+	else if (cut)
+		(void)err_set(e, -EIO, "the task was killed after its streams had failed: %s",
+			      err_text(&r->output));
 	else if (r->output.code)
 		(void)err_set(e, -EIO,
 			      "the command exited with status %d, but its output is incomplete: %s",
 			      code, err_text(&r->output));
-	return exited && (code || !r->output.code) ? code : CLI_DAEMON_FAILED;
+	return exited && !cut && (code || !r->output.code) ? code : CLI_DAEMON_FAILED;
 }
 
 /* Removes the job. It waits for the task's exit, so that a retry cannot overlap. */

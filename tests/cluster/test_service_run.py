@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import random
+import re
 import shlex
 import signal
 import struct
@@ -11,7 +12,7 @@ import subprocess
 import termios
 
 import pytest
-from deploylib import IDLE, deploy, finish, service, shoal, start, succeeds
+from deploylib import IDLE, deploy, finish, service, shoal, succeeds
 from swarmlib import BIN, IMAGE, TOP
 from tokenlib import LISTEN, Client, token
 from waiting import wait_for
@@ -49,10 +50,19 @@ def jobs(swarm):
     return [s for s in swarm.get("m1", "/services") if "OneOff" in s]
 
 
-def started(swarm, script):
-    client = start(swarm, "service", "run", "shop_web", "sh", "-c", f"echo started; {script}")
+def started(swarm, script, stdin=subprocess.DEVNULL, first=":"):
+    client = subprocess.Popen([*command(swarm), "sh", "-c", f"{first}; echo started; {script}"], text=True,
+                              stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     assert client.stdout.readline() == "started\n"
     return client, jobs(swarm)[0]
+
+
+def crash(swarm, node, mark):
+    """Kills and restarts a daemon, and then creates the file `mark` in the service's volume."""
+    swarm.kill_now(node)
+    swarm.wait_ended(node)
+    swarm.tool("start", node)
+    swarm.exec_in(swarm.wait_running("m1", "shop_web", 1)[0], "touch", f"/data/{mark}")
 
 
 def test_the_command_has_the_settings_of_the_service(swarm):
@@ -88,7 +98,14 @@ def test_input_is_consumed_once_and_its_failure_is_reported(swarm):
     done = in_shell(swarm, "run cat <.")
     assert done.returncode == 125 and b"cannot read the standard input" in done.stderr and not jobs(swarm)
     done = in_shell(swarm, "run seq 100000 >/dev/full", input=b"")
-    assert done.returncode == 125 and b"its output is incomplete" in done.stderr
+    assert done.returncode == 125 and b"cannot write the container's output" in done.stderr
+
+
+@pytest.mark.slow
+def test_a_failed_output_stops_the_task(swarm):
+    done = in_shell(swarm, "{ run yes; echo status $? >&2; } | head -1", stdin=subprocess.DEVNULL)
+    assert done.stdout == b"y\n" and b"stopping the task" in done.stderr and done.stderr.endswith(b"status 125\n")
+    assert not jobs(swarm)
 
 
 @pytest.mark.slow
@@ -171,14 +188,27 @@ def test_the_task_outlives_a_killed_client_and_logs_nothing(swarm):
 @pytest.mark.slow
 @pytest.mark.parametrize("node", ["m1", "w1"])
 def test_a_daemon_crash_fails_the_client_but_not_the_command(swarm, node):
-    client, _ = started(swarm, f"until [ -e /data/{node} ]; do sleep 0.1; done; echo finished")
-    swarm.kill_now(node)
-    swarm.wait_ended(node)
-    swarm.tool("start", node)
-    swarm.exec_in(swarm.wait_running("m1", "shop_web", 1)[0], "touch", f"/data/{node}")
+    with open(__file__, "rb") as unread:
+        client, _ = started(swarm, f"until [ -e /data/{node} ]; do sleep 0.1; done; echo finished", unread)
+    crash(swarm, node, node)
     done = finish(client)
     assert (done.returncode, done.stdout) == (125, ""), done.stderr
     assert "exited with status 0, but its output is incomplete" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("node, first", [("m1", "head -c 5000"), ("w1", "head -c 5000"), ("w1", ":")])
+def test_a_daemon_crash_stops_a_command_that_reads_incomplete_input(swarm, tmp_path, node, first):
+    mark = tmp_path.name
+    (tmp_path / "dump").write_bytes(bytes(50_000_000))
+    script = f"until [ -e /data/{mark} ]; do sleep 0.1; done; cat >/dev/null; touch /data/{mark}.restored"
+    with open(tmp_path / "dump", "rb") as dump:
+        client, _ = started(swarm, script, dump, f"{first} >/dev/null")
+    crash(swarm, node, mark)
+    done = finish(client)
+    succeeds(run(swarm, f"test ! -e /data/{mark}.restored"))
+    assert done.returncode == 125 and re.search("its streams ha(ve|d) failed", done.stderr), done.stderr
+    assert not jobs(swarm)
 
 
 @pytest.mark.slow

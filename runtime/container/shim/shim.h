@@ -73,6 +73,8 @@ struct shim {
 	bool in_closing; /* close `in` once in_buf is empty */
 	int in_size;     /* the usual capacity of `in` while its first read is awaited, or 0 */
 	bool in_written;
+	bool in_read; /* the awaited first read has happened */
+	bool in_cut;  /* see stdio_cut_stdin() */
 	bool terminal;
 	bool stdin_once;
 	bool die_with_spawner;
@@ -211,6 +213,11 @@ void stdio_writable(struct shim *s, short revents);
 /* Queues input for the container. Drops it if stdin is closed or the queue is full. */
 void stdio_feed(struct shim *s, const void *data, size_t n);
 void stdio_close_stdin(struct shim *s);
+/*
+ * Handles a watched stdin whose client is lost before its end. The program must not take a part of
+ * its input for the whole, so stdin stays open, and the container is killed if it reads that part.
+ */
+void stdio_cut_stdin(struct shim *s);
 /* Records how much output is left at the program's exit. That much is read despite backpressure. */
 void stdio_count_unread(struct shim *s);
 bool stdio_ended(const struct shim *s);

@@ -45,8 +45,9 @@ struct peer *peer_add(struct shim *s, int fd)
 	return p;
 }
 
-/* Forwards the input that a disconnected client left in its socket. */
-static void peer_drain_input(struct shim *s, struct peer *p)
+/* Forwards the input that a disconnected client left in its socket. Returns whether it has ended.
+ */
+static bool peer_drain_input(struct shim *s, struct peer *p)
 {
 	uint8_t data[LIMIT_SHIM_READ];
 	struct shim_frame f;
@@ -55,19 +56,25 @@ static void peer_drain_input(struct shim *s, struct peer *p)
 
 	(void)shutdown(p->fd, SHUT_RD);
 	do {
-		while ((rc = shim_parser_next(&p->parser, &f)) > 0)
+		while ((rc = shim_parser_next(&p->parser, &f)) > 0) {
+			if (f.type == SHIM_EOF)
+				return true;
 			if (f.type == SHIM_STDIN)
 				stdio_feed(s, f.body, f.len);
+		}
 		n = rc < 0 ? 0 : recv(p->fd, data, sizeof(data), MSG_DONTWAIT);
 	} while (n > 0 && shim_parser_feed(&p->parser, data, (size_t)n) == 0);
+	return false;
 }
 
 static void peer_free(struct shim *s, struct peer *p)
 {
-	if (p->streams & SHIM_STREAM_STDIN)
-		peer_drain_input(s, p);
-	/* Docker's StdinOnce: close stdin when the attached client disconnects. */
-	if ((p->streams & SHIM_STREAM_STDIN) && s->stdin_once)
+	bool input = p->streams & SHIM_STREAM_STDIN;
+	bool unfinished = input && !peer_drain_input(s, p);
+
+	if (unfinished && (p->streams & SHIM_STREAM_STDIN_NOTICE) && s->in_written)
+		stdio_cut_stdin(s);
+	else if (input && s->stdin_once) /* Docker's StdinOnce also applies to a disconnection */
 		stdio_close_stdin(s);
 	if (s->starter == p)
 		s->starter = NULL;

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -161,6 +162,13 @@ bool stdio_polls_stdin(const struct shim *s)
 	return s->in_buf.len || (s->in_size && s->in_written);
 }
 
+void stdio_cut_stdin(struct shim *s)
+{
+	s->in_cut = true;
+	if (s->in_read && s->in >= 0)
+		(void)shim_signal(s, SIGKILL, true, NULL);
+}
+
 void stdio_writable(struct shim *s, short revents)
 {
 	static const struct output notice = {.frame = SHIM_STDIN,
@@ -169,8 +177,11 @@ void stdio_writable(struct shim *s, short revents)
 	if (s->in_size && s->in_written) {
 		(void)fcntl(s->in, F_SETPIPE_SZ, s->in_size);
 		s->in_size = 0;
-		if (revents & POLLOUT) /* otherwise the program has closed its stdin */
+		s->in_read = revents & POLLOUT; /* otherwise the program has closed its stdin */
+		if (s->in_read)
 			peers_output(s, &notice, NULL, 0);
+		if (s->in_cut)
+			stdio_cut_stdin(s);
 	}
 	stdio_write(s);
 }
