@@ -149,7 +149,7 @@ class Owner(Actor):
     def rename_without_prune(self):
         self.db = self.other_name()
         self.log(f"rename the database to {self.db}, and prune later")
-        self.deploy("--detach")
+        self.deploy("--detach", "--prune=false")
         self.pause(3, 8)
         self.database.check()
         self.deploy()
