@@ -35,9 +35,10 @@ def test_a_write_through_a_follower_is_checked(make_cluster):
     assert ci.ask(follower, "POST", "/services/create", own).status == 201
     swarm.wait_running(leader, "shop_web", 1)
     refused(update(bind))
-    swarm.update(follower, "/services/shop_web", {**bind, "Mode": {"Replicated": {"Replicas": 0}}})
+    swarm.update(follower, "/services/shop_web", {**bind, "UpdateConfig": {"Monitor": 10**8}})
     wait_for("the bind is the last good version",
              lambda: swarm.get(leader, "/services/shop_web")["Deployment"]["State"] == "succeeded")
+    swarm.scale(follower, "shop_web", 0)
     assert update(own).status == 200
     assert "GoodVersion" not in swarm.get(leader, "/services/shop_web")["Deployment"]  # a failure would start the bind
     refused(update(own, "&rollback=previous"))
