@@ -380,7 +380,8 @@ def test_a_stack_of_any_name_is_shown_and_removed(swarm, mended, tmp_path):
         assert {stack["Name"] for stack in swarm.get("m1", "/stacks")} & set(names) == set(names[2:])
 
 
-def test_an_edit_keeps_what_the_cli_has_built_bound_and_read(swarm, mended, tmp_path):
+@pytest.mark.parametrize("flags", [[], ["--ship-files=false"]], ids=["shipped", "bound"])
+def test_an_edit_keeps_what_the_cli_has_built_mounted_and_read(swarm, mended, tmp_path, flags):
     compose = """services:
   web:
     build: .
@@ -397,10 +398,10 @@ secrets: {a: {file: ../key}, b: {environment: KEY}, c: {content: three}}
     for name, text in {"stack.yml": compose, "Dockerfile": f"FROM {IMAGE}\nLABEL built=1", "site": ",bound",
                        "../key": "one,", ".env": "GREETING=hello\nKEY=two,", "web.env": "MODE=1"}.items():
         (project / name).write_text(text)
-    shoal(swarm, "m1", "stack", "deploy", "--build", "--detach=false", "-c", project / "stack.yml", "shop")
+    shoal(swarm, "m1", "stack", "deploy", "--build", *flags, "-c", project / "stack.yml", "shop")
     before = container(swarm, "shop_web")
     with in_hub(swarm), Browser(tmp_path) as page:
-        sign_in(page, "m1", token(swarm, "editor"))
+        sign_in(page, "m1", token(swarm, tmp_path.name))
         for link in "Stacks", "shop", "Edit":
             page.click(link)
         press(page, "Show plan")
