@@ -131,7 +131,8 @@ static void exec_on_end(void *arg, bool cut)
 	engine_attach_close(TAKE_PTR(c->attach));
 	if (!cut && own && own->status != CONTAINER_RUNNING) {
 		end.exit_code = own->exit_code;
-	} else if (!cut && !c->own && engine_exec_find(c->engine, c->id, &x, NULL) == 0 && x->status == EXEC_ENDED) {
+	} else if (!cut && !c->own && engine_exec_find(c->engine, c->id, &x, NULL) == 0 &&
+		   x->status == EXEC_ENDED) {
 		end.exit_code = x->exit_code;
 	} else {
 		end.code = ECONNABORTED;
@@ -341,7 +342,8 @@ static void exec_call_stop(struct call *c)
 	struct container *own = c->hang_up && c->attach ? own_container(c) : NULL;
 
 	if (own)
-		engine_container_stop(c->engine, own, SIGHUP, ENGINE_GRACE_OWN, result_ignore, NULL);
+		engine_container_stop(c->engine, own, SIGHUP, ENGINE_GRACE_OWN, result_ignore,
+				      NULL);
 	else if (c->hang_up && c->starting)
 		c->starting->hang_up = xstrdup(c->id);
 	else if (c->hang_up && *c->id)
@@ -415,9 +417,7 @@ void data_execs_free(struct data_execs *d)
 		struct call *c = exec_call_of(d->streams.first);
 
 		exec_call_stop(c);
-		data_stream_abandon(
-			&c->base,
-			"the node's daemon is shutting down; the process may still be running");
+		data_stream_abandon(&c->base, "the node's daemon is shutting down");
 	}
 	free(d);
 }

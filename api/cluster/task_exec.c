@@ -222,7 +222,8 @@ static void hijack_eof(struct http_hijack *h, void *data)
 {
 	struct exec_client *j = data;
 
-	if (j->x)
+	/* A killed client has not ended its input. hijack_lost() follows. */
+	if (j->x && !(j->marked && http_hijack_is_closed(h)))
 		task_exec_close_stdin(j->x);
 }
 

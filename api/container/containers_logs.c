@@ -37,7 +37,7 @@ void containers_frame_add(struct buf *out, bool raw, int stream, const void *p, 
 void containers_frame_cut(struct buf *out, bool raw)
 {
 	static const char text[] = "the output was cut off: the daemon disconnected from the "
-				   "container, which may still be running; see its logs";
+				   "container, which may still be running";
 
 	containers_frame_add(out, raw, FRAME_ERROR, text, sizeof text - 1);
 }

@@ -50,3 +50,8 @@ void http_direct_close(struct http_direct *d, int status, const char *json);
  * writes the whole response itself.
  */
 void http_reply_bare(struct http_req *req, const struct http_hijack_cb *cb);
+/*
+ * Returns whether the client has closed both directions, and not only its input. Call it from the
+ * callback `eof`. Only a Unix socket shows the difference.
+ */
+bool http_hijack_is_closed(const struct http_hijack *h);

@@ -8,6 +8,7 @@
 #include "base/http/http_impl.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -150,6 +151,11 @@ static void on_client_gone(struct http_watch *w)
 	/* If our side has ended too, nothing is lost. */
 	if (h->end == HIJACK_OPEN)
 		notify_lost(h);
+}
+
+bool http_hijack_is_closed(const struct http_hijack *h)
+{
+	return poll(&(struct pollfd){.fd = h->watch.fd}, 1, 0) > 0;
 }
 
 /* Reading */

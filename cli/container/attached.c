@@ -53,7 +53,8 @@ static int attached_prepare(struct attached *a, struct err *e)
 	a->early = BUF_INIT(LIMIT_HTTP_ANSWER);
 	a->answer = BUF_INIT(LIMIT_HTTP_ANSWER);
 	a->input_left = BUF_INIT(CHUNK);
-	a->demux = (struct demux){.out = a->c->out, .err = a->c->err, .raw = a->tty && !a->interrupt};
+	a->demux =
+		(struct demux){.out = a->c->out, .err = a->c->err, .raw = a->tty && !a->interrupt};
 	return keys_parse(a->detach, &a->keys, e);
 }
 
@@ -225,7 +226,8 @@ static int input_commit(struct attached *a, struct err *e)
 	a->on_demand = false;
 	a->input_partial = true;
 	if (read(STDIN_FILENO, bytes, a->peeked) != (ssize_t)a->peeked)
-		return err_set(e, -EIO, "cannot read the standard input: another program reads it too");
+		return err_set(e, -EIO,
+			       "cannot read the standard input: another program reads it too");
 	a->peeked = 0;
 	return 0;
 }
@@ -245,7 +247,9 @@ static int input_take(struct attached *a, bool *ret_detached, struct err *e)
 	if (a->input_partial)
 		return err_sys(e, "cannot read the standard input");
 	if (n <= 0) {
-		input_end(a);
+		/* A signal to the whole pipeline also stops the writer of the input. */
+		if (!a->interrupt || !*a->interrupt)
+			input_end(a);
 		return 0;
 	}
 	a->peeked = a->on_demand ? (size_t)n : 0;
@@ -326,7 +330,8 @@ static int attached_turn(struct attached *a, int signals, bool *detached, struct
 
 int attached_run(struct attached *a, enum attached_end *ret, struct err *e)
 {
-	struct signals_request request = {.pass = a->proxy, .handled = a->interrupt != NULL, .terminal = a->tty && a->input};
+	struct signals_request request = {
+		.pass = a->proxy, .handled = a->interrupt != NULL, .terminal = a->tty && a->input};
 	bool detached = false;
 	int signals = -1;
 	int rc = signals_open(&request, &signals, e);

@@ -25,17 +25,17 @@ struct attached {
 	const char *detach;  /* detach keys; NULL for docker's default */
 	/*
 	 * Set for a task's own command, whose stream is always framed, has no detach keys and marks
-	 * its end. The caller handles SIGINT and SIGTERM by setting the variable, which detaches.
+	 * its end. The caller handles the stop signals by setting the variable, which detaches.
 	 */
 	const volatile sig_atomic_t *interrupt;
-	bool on_demand;      /* leave stdin unconsumed until such a command has begun to read it */
-	size_t peeked;       /* bytes that were sent for that purpose */
-	bool input_partial;  /* some of stdin was consumed or unreadable, but its end was not sent */
-	int fd;              /* the hijacked connection; -1 after EOF */
-	int wait_fd;         /* connection of the wait request; -1 once it has been answered */
-	int64_t code;        /* the container's exit status */
-	struct buf early;    /* output that arrived with the response headers */
-	struct buf answer;   /* the wait response received so far */
+	bool on_demand;     /* leave stdin unconsumed until such a command has begun to read it */
+	size_t peeked;      /* bytes that were sent for that purpose */
+	bool input_partial; /* some of stdin was consumed or unreadable, but its end was not sent */
+	int fd;             /* the hijacked connection; -1 after EOF */
+	int wait_fd;        /* connection of the wait request; -1 once it has been answered */
+	int64_t code;       /* the container's exit status */
+	struct buf early;   /* output that arrived with the response headers */
+	struct buf answer;  /* the wait response received so far */
 	struct buf input_left;
 	struct demux demux;
 	struct keys keys;

@@ -10,6 +10,8 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/limits/progress.h"
@@ -32,6 +34,19 @@ static volatile sig_atomic_t run_signal;
 static void run_on_signal(int number)
 {
 	run_signal = number;
+}
+
+/* A second signal terminates the process, except for SIGHUP, which one hangup can send twice. */
+static void run_signals_catch(void)
+{
+	struct sigaction stop = {.sa_handler = run_on_signal}, before;
+
+	if (sigaction(SIGHUP, NULL, &before) == 0 && before.sa_handler != SIG_IGN) /* nohup */
+		(void)sigaction(SIGHUP, &stop, NULL);
+	stop.sa_flags = (int)SA_RESETHAND;
+	(void)sigaction(SIGINT, &stop, NULL);
+	(void)sigaction(SIGTERM, &stop, NULL);
+	(void)signal(SIGPIPE, SIG_IGN);
 }
 
 struct service_run {
@@ -77,6 +92,30 @@ static int run_request_fill(struct cli *c, const struct flags *f, struct one_off
 	return spec_env(&r->env, f, e);
 }
 
+enum run_input {
+	RUN_INPUT_NONE,
+	RUN_INPUT_SHARED, /* it may be meant for the calling script, like the list of a loop */
+	RUN_INPUT_FILE,   /* a file of which nothing has been read, as after `<dump.sql` */
+};
+
+/* Returns the kind of data in stdin that a detached command would miss. It does not block. */
+static enum run_input run_input_unused(const struct flags *f)
+{
+	off_t at = lseek(STDIN_FILENO, 0, SEEK_CUR);
+	struct stat st;
+	int n = 0;
+
+	if (flag_is_set(f, "interactive") || isatty(STDIN_FILENO) || fstat(STDIN_FILENO, &st) < 0)
+		return RUN_INPUT_NONE;
+	if (!S_ISREG(st.st_mode))
+		return ioctl(STDIN_FILENO, FIONREAD, &n) == 0 && n > 0 ? RUN_INPUT_SHARED
+								       : RUN_INPUT_NONE;
+	if (at >= st.st_size)
+		return RUN_INPUT_NONE;
+	/* `--env-file /dev/stdin` reads the file without moving this offset. */
+	return at > 0 || flag_is_set(f, "env-file") ? RUN_INPUT_SHARED : RUN_INPUT_FILE;
+}
+
 static int run_streams_choose(const struct flags *f, struct attached *a, struct err *e)
 {
 	a->tty = flag_true(f, "tty");
@@ -86,6 +125,11 @@ static int run_streams_choose(const struct flags *f, struct attached *a, struct 
 	if (flag_true(f, "detach") && (a->input || a->tty))
 		return err_set(e, -EINVAL,
 			       "--detach cannot be combined with --interactive or --tty");
+	if (flag_true(f, "detach") && run_input_unused(f) == RUN_INPUT_FILE)
+		return err_set(
+			e, -EINVAL,
+			"a detached command cannot read the file on the standard input: omit "
+			"--detach, or add -i=false to run it without input");
 	if (a->tty && !isatty(STDIN_FILENO) && a->input)
 		return err_set(e, -ENOTTY, "the input device is not a TTY: omit --tty");
 	return 0;
@@ -290,8 +334,6 @@ static int run_follow(struct service_run *r)
 
 int cli_service_run(struct cli *c, const struct flags *f)
 {
-	/* A second signal terminates the process. */
-	struct sigaction stop = {.sa_handler = run_on_signal, .sa_flags = (int)SA_RESETHAND};
 	struct service_run r = {
 		.c = c, .streams = {.c = c, .interrupt = &run_signal, .fd = -1, .wait_fd = -1}};
 	struct id_view created = {0};
@@ -306,12 +348,15 @@ int cli_service_run(struct cli *c, const struct flags *f)
 	r.id = str_or_empty(created.id);
 	if (flag_true(f, "detach")) {
 		(void)fprintf(c->out, "%s\n", r.id);
+		/* By now, the writer of a pipe has had time to begin. */
+		if (run_input_unused(f) != RUN_INPUT_NONE)
+			cli_message(c,
+				    "warning: the standard input has data that a detached command "
+				    "does not get; omit --detach to pass it, or add -i=false");
 		cli_message(c, "Nothing was checked: see `shoal service ps %s` for the result.",
 			    r.id);
 	} else {
-		(void)sigaction(SIGINT, &stop, NULL);
-		(void)sigaction(SIGTERM, &stop, NULL);
-		(void)signal(SIGPIPE, SIG_IGN);
+		run_signals_catch();
 		status = run_follow(&r);
 	}
 	attached_close(&r.streams);

@@ -158,20 +158,35 @@ static bool removed_node_had_lines(const struct part *p)
 	return false;
 }
 
+/* Returns whether a follower has already been warned of the tasks on the part's node. */
+static bool node_is_reported(const struct part *p)
+{
+	for (const struct part *other = p->logs->parts; other; other = other->next)
+		if (other != p && other->missing && !other->ended &&
+		    strcmp(other->node, p->node) == 0 && !removed_part_is_optional(other))
+			return true;
+	return false;
+}
+
 void removed_part_on_missing(struct part *p)
 {
 	const struct service_logs *l = p->logs;
 	const struct node *n = store_node(manager_store(l->manager), p->node);
+	bool optional = removed_part_is_optional(p);
 	auto_free char *text = NULL;
 
-	/* Otherwise the end of the stream reports it. */
-	if (!l->ops->warning || !removed_part_is_optional(p))
+	if (!l->ops->warning)
+		return;
+	/* The end of the stream reports a required part, but a follower may never reach it. */
+	if (!optional && (!l->options.follow || node_is_reported(p)))
 		return;
 	if (p->removed && !removed_node_had_lines(p))
 		return;
 	text = xasprintf(p->removed ? "node %s was removed, and with it the logs of its tasks"
-				    : "node %s is not available, so lines of removed tasks may be "
-				      "missing",
+			 : optional ? "node %s is not available, so lines of removed tasks may be "
+				      "missing"
+				    : "node %s is not available, so the lines of its tasks are "
+				      "missing until it returns",
 			 n && str_is_set(n->description.hostname) ? n->description.hostname
 								  : p->node);
 	l->ops->warning(l->arg, text);

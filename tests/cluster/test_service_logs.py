@@ -10,6 +10,7 @@ import threading
 import time
 
 import pytest
+from deploylib import start
 from waiting import check_latency, wait_for
 
 pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended")]
@@ -18,6 +19,19 @@ pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended")]
 def logs(swarm, node, *args):
     return subprocess.run(["docker", "-H", f"unix://{swarm.socket(node)}", "service", "logs",
                            "--raw", *args], capture_output=True, text=True, timeout=60, check=False)
+
+
+@contextlib.contextmanager
+def following(swarm, service):
+    """Runs `shoal service logs --follow` for at most a minute."""
+    with start(swarm, "service", "logs", "--follow", "--raw", service) as follower:
+        limit = threading.Timer(60, follower.kill)
+        limit.start()
+        try:
+            yield follower
+        finally:
+            limit.cancel()
+            follower.kill()
 
 
 def program(swarm, script):
@@ -44,7 +58,12 @@ def test_a_node_that_is_down(swarm):
     tasks = swarm.wait_running("m1", service, 5)
     down = next(t for t in tasks if swarm.node_name(t["NodeID"]) == "w2")
     wait_for("all lines", lambda: len(logs(swarm, "m1", service).stdout.splitlines()) == 5)
-    swarm.tool("kill", "w2")
+    warning = "warning: node w2 is not available, so the lines of its tasks are missing until it returns\n"
+    with following(swarm, service) as earlier:
+        assert [earlier.stdout.readline() for _ in tasks] == ["here\n"] * 5
+        swarm.tool("kill", "w2")
+        with following(swarm, service) as later:
+            assert (earlier.stderr.readline(), later.stderr.readline()) == (warning, warning)
     begun = time.monotonic()
     r = logs(swarm, "m1", service)
     check_latency("logs_with_a_node_down", time.monotonic() - begun, 15)

@@ -18,6 +18,7 @@ from tokenlib import LISTEN, Client, token
 from waiting import wait_for
 
 pytestmark = pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")
+HANGS_UP = ("env", "--default-signal=HUP")  # The tests themselves may run under nohup.
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -209,6 +210,70 @@ def test_a_daemon_crash_stops_a_command_that_reads_incomplete_input(swarm, tmp_p
     succeeds(run(swarm, f"test ! -e /data/{mark}.restored"))
     assert done.returncode == 125 and re.search("its streams ha(ve|d) failed", done.stderr), done.stderr
     assert not jobs(swarm)
+
+
+def importing(swarm, mark, wrapper=HANGS_UP):
+    """Starts a pipeline whose command has read a part of its input. Returns the writer and the client."""
+    writer = subprocess.Popen([*HANGS_UP, "sh", "-c", "echo started; exec sleep 999"], stdout=subprocess.PIPE,
+                              process_group=0)
+    with writer.stdout:
+        client = subprocess.Popen([*wrapper, *command(swarm), "sh", "-c", f"cat && touch /data/{mark}"], text=True,
+                                  stdin=writer.stdout, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                  process_group=writer.pid)
+    assert client.stdout.readline() == "started\n"
+    return writer, client
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cause, status", [("m1", 125), ("w1", 125), ("hangup", 129), ("kill", -signal.SIGKILL)])
+def test_an_interruption_is_not_the_end_of_the_input(swarm, cause, status):
+    writer, client = importing(swarm, f"imported-{cause}")
+    with writer:
+        try:
+            if cause == "hangup":
+                for _ in range(2):  # from the shell, and from the kernel
+                    os.killpg(writer.pid, signal.SIGHUP)
+            elif cause == "kill":
+                client.kill()
+                wait_for("the job has ended", lambda: "EndedAt" in jobs(swarm)[0]["OneOff"])
+                succeeds(shoal(swarm, "service", "rm", jobs(swarm)[0]["ID"]))
+            else:
+                swarm.tool("stop", cause)
+                swarm.tool("start", cause)
+            done = finish(client)
+        finally:
+            writer.kill()
+    assert done.returncode == status and not jobs(swarm), done.stderr
+    assert done.stderr.count("may still be running") <= 1 and "see its logs" not in done.stderr
+    succeeds(run(swarm, f"test ! -e /data/imported-{cause}"))
+
+
+@pytest.mark.slow
+def test_nohup_keeps_the_task_running(swarm):
+    writer, client = importing(swarm, "nohup", ["nohup"])
+    with writer:
+        client.send_signal(signal.SIGHUP)
+        writer.kill()
+    succeeds(finish(client))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("script, runs, warnings", [
+    ("$run -d shop_web true <list", 0, 0),
+    ("$run -d -i=false shop_web true <list", 1, 0),
+    ("$run -d shop_web true </dev/null", 1, 0),
+    ("$run -d shop_web true", 1, 1),
+    ("while read -r x; do $run -d shop_web true; done", 2, 1),
+    ("while read -r x; do $run -d shop_web true; done <list", 2, 1),
+])
+def test_a_detached_command_reports_unused_input(swarm, script, runs, warnings):
+    (swarm.base / "list").write_text("a\nb\n")
+    done = in_shell(swarm, script.replace("$run", shlex.join(command(swarm)[:-1])), input=b"a\nb\n")
+    created = [job["ID"] for job in jobs(swarm)]
+    if created:
+        succeeds(shoal(swarm, "service", "rm", *created))
+    assert (len(created), done.stderr.count(b"warning: the standard input has data")) == (runs, warnings)
+    assert (done.returncode, b"cannot read the file" in done.stderr) == ((0, False) if runs else (125, True))
 
 
 @pytest.mark.slow
