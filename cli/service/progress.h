@@ -85,7 +85,7 @@ void progress_set_done(struct progress_set *set);
 
 /*
  * Polls the services, and prints the progress of one after the other. Returns the exit status: 0
- * once all have converged, or 1 as soon as one fails. SIGINT ends the wait with 0, and the
+ * once all have converged, or 1 as soon as one fails. SIGINT ends the wait with 130, and the
  * operation continues in the background.
  */
 int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o);

@@ -309,7 +309,7 @@ static int waiter_run(struct waiter *w)
 		      "Operation continuing in background.\n"
 		      "Use `shoal service ps %s` to check progress.\n",
 		      w->set->all.v[w->shown].id);
-	return waiter_report(w);
+	return waiter_report(w) ? 1 : 128 + SIGINT;
 }
 
 int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o)

@@ -199,7 +199,7 @@ static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 	CLEANUP(progress_set_done) struct progress_set made = {0};
 	struct progress_options options = progress_options_of(f);
 	struct err e = ERR_INIT;
-	int status = 0;
+	int status = 0, waited;
 
 	for (size_t i = 0; i < f->n_args; i++)
 		if (goal_parse(f->args[i], &goals[i], &e) < 0)
@@ -211,7 +211,8 @@ static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 			(void)fprintf(c->out, "%s scaled to %" PRIu64 "\n", goals[i].name,
 				      goals[i].replicas);
 	}
-	return progress_wait(c, &made, &options) | status;
+	waited = progress_wait(c, &made, &options);
+	return status ? status : waited;
 }
 
 int cli_service_scale(struct cli *c, const struct flags *f)

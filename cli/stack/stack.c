@@ -6,6 +6,7 @@
 #include "cli/stack/stack.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -217,7 +218,7 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 		status = deploy_in_steps(c, f, &s.stack, &services, &e) < 0 ? cli_fail(c, &e) : 0;
 	if (status == 0) {
 		status = progress_wait(c, &services, &options);
-		if (guarded && !options.detach)
+		if (guarded && !options.detach && status != 128 + SIGINT)
 			status |= stack_rollback_wait(c, s.stack.name, version, &options);
 	}
 	progress_set_done(&services);

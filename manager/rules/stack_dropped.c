@@ -18,11 +18,12 @@ static bool deployment_defines(const struct stack_deployment *d, const char *ser
 
 /*
  * Returns whether the deployment has all Compose files of `v`. Unrelated files often have the same
- * name, and CI uses a new directory each time, so the directory or one service must match too.
+ * name, and CI uses a new directory each time, so the directory or most services must match too.
  */
 static bool version_has_same_files(const struct stack_deployment *d, const struct stack_version *v)
 {
 	CLEANUP(compose_source_done) struct compose_source source = {0};
+	size_t common = 0;
 
 	if (d->is_commit && v->commit)
 		return true;
@@ -33,10 +34,9 @@ static bool version_has_same_files(const struct stack_deployment *d, const struc
 		if (!strs_has(&d->origin->files, file))
 			return false;
 	LIST_EACH (spec, &v->content.services)
-		if (deployment_defines(d, spec->name))
-			return true;
-	return source.directory && str_same(source.directory, d->origin->directory) &&
-	       !strs_has(&source.compose_files, "-");
+		common += deployment_defines(d, spec->name);
+	return 2 * common > v->content.services.n ||
+	       (source.directory && str_same(source.directory, d->origin->directory));
 }
 
 /*

@@ -271,7 +271,8 @@ static int vars_load(struct compose_project *p, const struct strmap *outer, cons
 	struct err why = ERR_INIT;
 	int rc = files->n ? 0 : vars_file_read(p, usual, outer, ret, &why);
 
-	if (rc < 0 && rc != -ENOENT)
+	/* A Python environment is often a directory with this name. Compose skips it too. */
+	if (rc < 0 && rc != -ENOENT && rc != -EISDIR)
 		return err_set(e, rc, "%s", err_text(&why));
 	STRS_EACH (path, files)
 		if (vars_file_read(p, path, outer, ret, e) < 0)

@@ -167,12 +167,24 @@ static const char *path_below(const char *directory, const char *path)
 									       : path;
 }
 
-static void file_names_add(const struct compose_project *p, const char *directory, struct strs *ret)
+/* Returns whether the path names an input of the client, which can be any file next time. */
+static bool path_is_stream(const char *path)
+{
+	auto_free char *key = compose_file_key("/", path);
+	auto_free char *input = compose_file_key("/", "-");
+
+	return str_has_suffix(key, input) || str_same(key, "/dev/stdin") ||
+	       str_has_prefix(key, "/dev/fd/") || str_has_prefix(key, "/proc/");
+}
+
+static void file_names_add(const struct compose_project *p, const char *directory,
+			   bool with_streams, struct strs *ret)
 {
 	STRS_EACH (path, p->in->files) {
 		auto_free char *key = compose_file_key(p->in->cwd, path);
 
-		strs_add(ret, path_below(directory, key));
+		if (with_streams || !path_is_stream(key))
+			strs_add(ret, path_below(directory, key));
 	}
 }
 
@@ -182,7 +194,7 @@ struct stack_origin *compose_origin_new(const struct compose_project *p, const s
 	struct stack_origin *o = xcalloc(1, sizeof *o);
 
 	o->directory = directory ? compose_file_key("/", directory) : NULL;
-	file_names_add(p, o->directory, &o->files);
+	file_names_add(p, o->directory, false, &o->files);
 	STRS_EACH (key, &p->inactive)
 		*LIST_ADD(&o->inactive) = xasprintf("%s_%s", s->name, key);
 	return o;
@@ -210,7 +222,7 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 			if (f->value.uses & (COMPOSE_USE_PAIRS | COMPOSE_USE_VARIABLES))
 				changed |= uses_spread(&m, &f->value);
 	}
-	file_names_add(p, directory, &ret->compose_files);
+	file_names_add(p, directory, true, &ret->compose_files);
 	STRS_EACH (profile, p->in->profiles)
 		strs_add(&ret->profiles, profile);
 	LIST_EACH (f, &p->used_files) {

@@ -17,10 +17,15 @@ static bool is_earlier(const struct compose_project *p)
 	return p->in->syntax == COMPOSE_SYNTAX_EARLIER;
 }
 
-/* Reports each variable at its first use only, so that none hides the others. */
+/*
+ * Reports each variable at its first use only, so that none hides the others. `assigned` is NULL
+ * except in an env file, where it is named instead, since the text after $ may be a password's end.
+ */
 static void unset_report(struct compose_project *p, const struct compose_node *at,
-			 const struct strs *unset)
+			 const char *assigned, const struct strs *unset)
 {
+	__typeof__(compose_warn) *report = is_earlier(p) ? compose_warn : compose_problem;
+	bool reported = false;
 	const char *how = p->in->checkout
 				  ? " with `shoal stack follow-update` and --var or --secret-var"
 				  : "";
@@ -30,12 +35,17 @@ static void unset_report(struct compose_project *p, const struct compose_node *a
 			continue;
 		strs_add(&p->unset, name);
 		p->needs_earlier_syntax |= is_earlier(p);
-		(is_earlier(p) ? compose_warn
-			       : compose_problem)(p, at,
-						  "the variable %s is not set; set it%s, or write "
-						  "${%s:-} if it may be empty, "
-						  "or $$ for a literal $",
-						  name, how, name);
+		if (!assigned)
+			report(p, at,
+			       "the variable %s is not set; set it%s, or write ${%s:-} if it may "
+			       "be empty, or $$ for a literal $",
+			       name, how, name);
+		else if (!reported)
+			report(p, at,
+			       "the value of %.60s uses a variable that is not set; put a value "
+			       "with a literal $ in single quotes, or set the variable%s",
+			       assigned, how);
+		reported = true;
 	}
 }
 
@@ -76,7 +86,7 @@ void compose_text_expand(struct compose_project *p, struct compose_node *n, enum
 	if (use == COMPOSE_USE_SECRET && p->in->keeps_secrets && compose_is_variable(n->text))
 		strs_done(&unset);
 	str_set(&n->text, buf_text(&b));
-	unset_report(p, n, &unset);
+	unset_report(p, n, NULL, &unset);
 	n->broken |= unset.n && !is_earlier(p);
 }
 
@@ -125,6 +135,6 @@ int compose_env_file_read(struct compose_project *p, const char *path, const cha
 	for (size_t i = 0; i < all.n && !p->in->raw; i++)
 		unset_report(
 			p, &(struct compose_node){.file = path, .line = all.v[i].line, .column = 1},
-			&all.v[i].unset);
+			all.v[i].name, &all.v[i].unset);
 	return rc;
 }

@@ -149,7 +149,7 @@ def test_an_unset_variable_fails_the_commit(shop):
     said = shop.push({**files_of(web=web), "web.env": "URL=db://$USER_NAME@db\n"}, status=1)[1]
     assert "the variable PASSWORD is not set" in said and "--secret-var" in said and "OPTIONAL" not in said
     said = shop.push({".env": "PASSWORD=2\n"}, status=1)[1]
-    assert "web.env:1:1: the variable USER_NAME is not set" in said
+    assert "web.env:1:1: the value of URL uses a variable that is not set" in said and "USER_NAME" not in said
     assert shop.value() == "1" and "commit-failed" in shop.problems()
     shop.push({".env": "PASSWORD=2\nUSER_NAME=shop\n"})
 

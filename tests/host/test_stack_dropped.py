@@ -1,12 +1,13 @@
 """A deployment removes the services that its own files have dropped, and no others."""
 
 import json
+import subprocess
 
 import needs
 import pytest
 import scopelib
 from enginelib import IMAGE
-from stackdirlib import Stack
+from stackdirlib import SHOAL, Stack
 
 pytestmark = needs.ENGINE
 
@@ -58,8 +59,32 @@ def test_prune_false_keeps_a_dropped_service_for_that_deployment(stack):
     assert "_old" not in run(stack, {"a.yml": compose("web")}, "--prune=false", command="plan")
     assert f"{stack.name}_old keeps running" in run(stack, {"a.yml": compose("web")}, "--prune=false")
     assert services(stack) == ["old", "web"]
-    run(stack, {"ci/42/a.yml": compose("web")})
+    run(stack, {"a.yml": compose("web")})
     assert services(stack) == ["web"]
+
+
+def test_a_file_in_another_directory_removes_services_only_if_it_has_most_of_them(stack):
+    run(stack, {"ci/1/a.yml": compose("web", "db", "old")})
+    run(stack, {"ci/2/a.yml": compose("web", "db")})
+    assert services(stack) == ["db", "web"]
+    assert f"{stack.name}_db keeps running" in run(stack, {"other/a.yml": compose("web")})
+    assert services(stack) == ["db", "web"]
+
+
+@pytest.mark.parametrize("paths", [["-"], ["/dev/stdin"], ["/dev/fd/0"], ["/proc/self/fd/0"], ["sub/a.yml", "-"]])
+def test_input_without_a_name_removes_nothing(stack, paths):
+    def piped(text, *command):
+        done = subprocess.run([SHOAL, "-H", f"unix://{stack.host.sock}", "stack", *command, "--resolve-image=never",
+                               *(f"--compose-file={path}" for path in paths), stack.name], input=text, text=True,
+                              cwd=stack.directory, capture_output=True, timeout=120, check=True)
+        return done.stdout + done.stderr
+
+    stack.write({"sub/a.yml": compose("web")})
+    piped(compose("web", "cache", "db"), "deploy", "-d")
+    assert "_db" not in piped(compose("web", "cache"), "plan")
+    assert f"{stack.name}_db keeps running" in piped(compose("web", "cache"), "deploy", "-d")
+    piped(compose("mon"), "deploy", "-d")
+    assert services(stack) == ["cache", "db", "mon", "web"]
 
 
 def test_the_services_of_other_files_stay(stack):
@@ -93,8 +118,8 @@ def test_a_service_of_another_client_stays_even_with_a_dropped_name(stack):
     assert services(stack) == ["added", "new", "old", "web"]
 
 
-def test_a_request_removes_dropped_services_if_it_has_one_of_the_others(stack):
-    stack.put({"Files": {"compose.yaml": compose("web", "old")}}, 201)
+def test_a_request_removes_dropped_services_if_it_has_most_of_the_others(stack):
+    stack.put({"Files": {"compose.yaml": compose("web", "db", "old")}}, 201)
     stack.put({"Files": {"compose.yaml": compose("mail")}})
-    stack.put({"Files": {"compose.yaml": compose("web")}})
-    assert services(stack) == ["mail", "web"]
+    stack.put({"Files": {"compose.yaml": compose("web", "db")}})
+    assert services(stack) == ["db", "mail", "web"]

@@ -1,6 +1,7 @@
 """What follows a stack's failed deployment: repeats, rollbacks, dependencies and rejected builds."""
 
 import json
+import signal
 import subprocess
 
 import clilib
@@ -286,3 +287,18 @@ def test_a_service_that_stays_paused_neither_fails_nor_joins_later_deployments(s
     assert stack.results() == ["succeeded", "failed", "succeeded", "rolled-back", "succeeded"]
     assert stack.serves("web") == ["2"]
     assert json.loads(stack.shoal("service", "inspect", side))[0]["UpdateStatus"]["State"] == "paused"
+
+
+@pytest.mark.slow
+def test_an_interrupted_wait_exits_with_130_and_the_deployment_continues(stack, tmp_path):
+    (tmp_path / "c.yml").write_text(json.dumps({"services": {"web": service("1", monitor="1h")}}))
+    with subprocess.Popen([SHOAL, "-H", stack.shoal.host, "stack", "deploy", "--resolve-image=never", "-c",
+                           tmp_path / "c.yml", "--rollback-on-failure", stack.name],
+                          stdout=subprocess.PIPE, text=True) as client:
+        try:
+            assert any("overall progress" in line for line in client.stdout)
+            client.send_signal(signal.SIGINT)
+            assert "continuing in background" in client.communicate(timeout=60)[0] and client.returncode == 130
+        finally:
+            client.kill()
+    wait_for("the task runs", lambda: stack.containers("web"))

@@ -63,5 +63,10 @@ def test_errors_name_their_cause(config, text, message):
     assert message in config({"c.yml": text, "db/c.yml": DB}, code=1)
 
 
+def test_a_directory_named_dot_env_is_skipped_unless_the_file_asks_for_it(config):
+    assert "image: i" in config({"c.yml": "services: {a: {image: i}}", ".env/pyvenv.cfg": ""})
+    assert "Is a directory" in config({"c.yml": "services: {a: {image: i, env_file: .env}}"}, code=1)
+
+
 def test_an_env_file_with_cr_line_ends_is_refused(config):
     assert ".env:1: the lines end with CR alone" in config({"c.yml": DB, ".env": "# comment\rA=1\rB='2'\r"}, code=1)

@@ -88,19 +88,21 @@ def test_unset_variables_are_all_listed_and_nothing_is_deployed(host, tmp_path):
     stack = Stack(host)
     web = {**IDLE, "env_file": "web.env", "environment": {"A": "$IN_YAML", "B": "${OPTIONAL:-}"}}
     files = {"compose.yaml": json.dumps({"services": {"web": web}}), ".env": "\nA=x$IN_DOTENV", "web.env": "C=$IN_FILE"}
-    expected = [(".env", 2, "IN_DOTENV"), ("compose.yaml", 1, "IN_YAML"), ("web.env", 1, "IN_FILE")]
+    expected = [(".env", 2, "A"), ("compose.yaml", 1, "IN_YAML"), ("web.env", 1, "C")]
+    named = re.compile(r"the (?:variable|value of) (\w+) (?:uses a variable that )?is not set")
     for query in "", "dry-run=1":
         errors = stack.put({}, 400, query, Files=files)["Errors"]
-        assert [(error["File"], error["Line"], error["Message"].split()[2]) for error in errors] == expected
+        assert [(error["File"], error["Line"], named.match(error["Message"])[1]) for error in errors] == expected
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     for command in ["deploy", stack.name], ["plan", stack.name], ["config"]:
         done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{host.sock}", "stack", *command, "-c",
                                "compose.yaml"], cwd=tmp_path, env={}, capture_output=True, text=True, check=False)
         assert done.returncode == 1
-        assert re.findall(r"the variable (\w+) is not set", done.stderr) == [name for _, _, name in expected]
+        assert named.findall(done.stderr) == [name for _, _, name in expected]
+        assert "IN_DOTENV" not in done.stderr and "IN_FILE" not in done.stderr  # Each could be a part of a password.
     assert stack.caller.ask("GET", stack.path)[0] == 404
-    stack.put({}, 201, Files=files, Variables={name: "" for _, _, name in expected})
+    stack.put({}, 201, Files=files, Variables=dict.fromkeys(["IN_DOTENV", "IN_YAML", "IN_FILE"], ""))
 
 
 def test_an_unclear_request_changes_no_stack(stack):

@@ -110,15 +110,16 @@ static void every_unset_variable_is_a_problem_once(void **state)
 		 "services:\n  a:\n    image: i\n    env_file: [one, two]\n"
 		 "    environment: {A: $IN_YAML, B: $IN_YAML, C: '${MAY:-}${MAY:+x}$EMPTY'}\n"
 		 "    ports: ['${ADDRESS}:80:80']\n"},
-		{"/dir/.env", "# c\nPASSWORD=Xk7$secretpart\n"},
+		{"/dir/.env", "# c\nPASSWORD=Xk7$secretpart$more\n"},
 		{"/dir/one", "FIRST=1\nBARE\n"},
 		{"/dir/two", "X=$FIRST\nY=\"${IN_FILE}\"\n"},
 		{NULL, NULL}};
 	static const char *const expected[] = {
-		"/dir/.env:2:1: the variable secretpart is not set",
+		"/dir/.env:2:1: the value of PASSWORD uses a variable that is not set; put a "
+		"value with a literal $ in single quotes",
 		"c.yml:5:22: the variable IN_YAML is not set; set it, or write ${IN_YAML:-}",
 		"c.yml:6:13: the variable ADDRESS is not set",
-		"/dir/two:2:1: the variable IN_FILE is not set"};
+		"/dir/two:2:1: the value of Y uses a variable that is not set"};
 	struct made m;
 
 	make(&m, files, NULL);
