@@ -5,4 +5,5 @@
 
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/scan.h"
+#include "manager/problems/service_problems.h"
 #include "manager/rules/cluster/webhook.h"

@@ -528,11 +528,13 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 			       "a rollback takes no body: put the version and other parameters "
 			       "into the query");
 	else if (c)
-		api_rollback_images_check(r, m,
-					  &(struct control_request){.op = c->op,
-								    .stack = &c->request,
-								    .restore_secrets = true},
-					  rollback_submit);
+		api_rollback_images_check(
+			r, m,
+			&(struct control_request){.op = c->op,
+						  .stack = &c->request,
+						  .restore_secrets =
+							  flag_read(r, "restore-secrets", false)},
+			rollback_submit);
 }
 
 void stack_delete_ready(struct api_req *r, struct manager *m)

@@ -15,6 +15,7 @@
 #include "base/limits/progress.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/manager_problems.h"
 #include "manager/manager_stack.h"
 #include "model/service/blame.h"
@@ -39,6 +40,7 @@ struct awaited_service {
 	struct verdict verdict;
 	enum verdict_result result;
 	char *task_error; /* why one of its tasks is not ready, or NULL */
+	char *crashed;    /* the last failed task when a crash loop was first seen, or NULL */
 	char *sent;       /* its last line of progress */
 };
 
@@ -49,6 +51,7 @@ struct stack_waiter {
 	LIST_OF(struct awaited_service) services;
 	int64_t readable_at;
 	int64_t failed_at; /* when a failure was first seen, or 0 */
+	bool changes;      /* the request has created or updated a service */
 };
 
 static void waiter_closed(uv_handle_t *timer)
@@ -58,6 +61,7 @@ static void waiter_closed(uv_handle_t *timer)
 	LIST_EACH (a, &w->services) {
 		verdict_done(&a->verdict);
 		free(a->task_error);
+		free(a->crashed);
 		free(a->sent);
 	}
 	free(w->services.v);
@@ -141,6 +145,27 @@ static void service_poll(const struct stack_change *c, const struct store *store
 	a->result = verdict_take(&a->verdict, &in);
 	t = a->verdict.task ? store_task(store, a->verdict.task) : NULL;
 	str_set(&a->task_error, t ? task_error(&t->status) : NULL);
+}
+
+/* Waits for a service whose tasks keep failing, until one is stable or another has failed. */
+static void crash_loop_check(struct manager *m, struct awaited_service *a)
+{
+	const struct store *store = manager_store(m);
+	struct problem_list list = {0};
+
+	service_problems(store, store_service(store, a->outcome->id),
+			 world_wall_ns(manager_world(m)), &list);
+	LIST_EACH (p, &list.problems) {
+		if (p->severity != SEVERITY_CRITICAL || !str_same(p->code, "tasks-failing"))
+			continue;
+		if (!a->crashed)
+			a->crashed = xstrdup(str_or_empty(p->task));
+		a->result =
+			str_same(a->crashed, str_or_empty(p->task)) ? VERDICT_WAIT : VERDICT_FAILED;
+		str_set(&a->verdict.task, p->task);
+		str_set(&a->verdict.message, "service has not converged: its tasks keep failing");
+	}
+	table_done(&problem_list_table, &list);
 }
 
 static struct stack_progress service_progress(const struct awaited_service *a)
@@ -289,8 +314,11 @@ static void waiter_poll(uv_timer_t *timer)
 	}
 	w->readable_at = now;
 	LIST_EACH (a, &w->services) {
-		if (a->result == VERDICT_WAIT && !w->failed_at)
+		if (a->result == VERDICT_WAIT && !w->failed_at) {
 			service_poll(w->change, manager_store(m), a, !waits);
+			if (a->result == VERDICT_SUCCEEDED && a->verdict.unchanged && !w->changes)
+				crash_loop_check(m, a);
+		}
 		if (a->result == VERDICT_WAIT && a->verdict.dependencies.n)
 			service_hold(w, a);
 		if (w->stream)
@@ -316,6 +344,7 @@ static void waiter_add(struct stack_waiter *w, const struct stack_outcome *o,
 	LIST_EACH (s, &w->change->before)
 		if (strcmp((*s)->o.id, o->id) == 0)
 			before = *s;
+	w->changes |= o->action != STACK_KEEP;
 	a->outcome = o;
 	a->verdict.idle = o->idle;
 	a->verdict.completes = strs_has(awaited, o->name);

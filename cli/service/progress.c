@@ -161,6 +161,7 @@ void progress_done(struct progress *p)
 	free(p->id);
 	free(p->name);
 	free(p->crashed);
+	free(p->loop_task);
 	strs_done(&p->obstacles);
 	verdict_done(&p->verdict);
 	strs_done(&p->lines);

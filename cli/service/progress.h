@@ -36,6 +36,7 @@ struct progress {
 	const struct progress *held_by; /* a dependency whose canaries it waits for, or NULL */
 	struct strs lines; /* the lines to show: "overall progress: ...", "1/3: ...", ... */
 	bool has_route;
+	char *loop_task; /* the last failed task when a crash loop was first seen, or NULL */
 	/* What progress_notice() has printed, and since when it has seen a probe fail. */
 	char *crashed; /* the ID of a task */
 	struct strs obstacles;
@@ -46,6 +47,7 @@ struct progress {
 /* The changes that one command has made. */
 struct progress_set {
 	LIST_OF(struct progress) all;
+	bool stack_changed; /* the stack's request has created or updated a service */
 };
 
 /* The least default for --converge-deadline. It exceeds the default deadline of one task (5m). */
@@ -103,6 +105,11 @@ void progress_report(struct cli *c, const struct progress *p);
  */
 bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
 		     const struct list_task_view *tasks, int64_t now_ns);
+/*
+ * Revises the success of an unchanged service whose tasks keep failing. If `judge`, it waits until
+ * one is stable, and fails if another crashes first. Otherwise it only withdraws "converged".
+ */
+void progress_crash_loop_check(struct cli *c, struct progress *p, bool judge);
 /* Prints the URLs at which the HTTP proxy serves the services. A failure prints nothing. */
 void progress_urls_print(struct cli *c, const struct progress_set *set);
 /* Warns about each service whose requests mostly fail. */

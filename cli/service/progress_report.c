@@ -244,8 +244,8 @@ static void route_urls_print(struct cli *c, const struct progress *p, const json
 	table_done(&route_view_table, &v);
 }
 
-/* A deployment checks that the proxy reaches the tasks, but not what they respond. */
-static void route_failure_warn(struct cli *c, const struct progress *p)
+/* Returns the service's problem with this code, or NULL, also on failure. The caller frees it. */
+static json_t *problem_find(struct cli *c, const struct progress *p, const char *code)
 {
 	json_auto_t *list = NULL;
 	auto_buf path = CALL_PATH;
@@ -254,17 +254,46 @@ static void route_failure_warn(struct cli *c, const struct progress *p)
 
 	path_add(&path, "/problems?service=%", p->id);
 	if (call_json(c, buf_text(&path), 0, &list, &e) < 0)
-		return;
+		return NULL;
 	problems = view_at(list, "Problems");
-	for (size_t i = 0; i < json_array_size(problems); i++) {
-		const json_t *problem = json_array_get(problems, i);
+	for (size_t i = 0; i < json_array_size(problems); i++)
+		if (strcmp(view_text(json_array_get(problems, i), "Code"), code) == 0)
+			return json_incref(json_array_get(problems, i));
+	return NULL;
+}
 
-		if (strcmp(view_text(problem, "Code"), "route-failing") == 0)
-			cli_message(c,
-				    "warning: %s. %s This may date from before the change: check "
-				    "`shoal status` in a minute.",
-				    view_text(problem, "Title"), view_text(problem, "Message"));
+void progress_crash_loop_check(struct cli *c, struct progress *p, bool judge)
+{
+	json_auto_t *problem = problem_find(c, p, "tasks-failing");
+	const char *task;
+	char **last;
+
+	if (!problem || !p->lines.n)
+		return;
+	last = &p->lines.v[p->lines.n - 1];
+	if (!judge || strcmp(view_text(problem, "Severity"), "critical") != 0) {
+		str_set(last, "not verified: its tasks have failed repeatedly; see `shoal status`");
+		return;
 	}
+	task = view_text(problem, "TaskID");
+	if (!p->loop_task)
+		p->loop_task = xstrdup(task);
+	p->result = strcmp(p->loop_task, task) == 0 ? VERDICT_WAIT : VERDICT_FAILED;
+	str_set(last, "verify: Tasks keep failing, so waiting for a stable one");
+	str_set(&p->verdict.task, task);
+	str_set(&p->verdict.message, "service has not converged: its tasks keep failing");
+}
+
+/* A deployment checks that the proxy reaches the tasks, but not what they respond. */
+static void route_failure_warn(struct cli *c, const struct progress *p)
+{
+	json_auto_t *problem = problem_find(c, p, "route-failing");
+
+	if (problem)
+		cli_message(c,
+			    "warning: %s. %s This may date from before the change: check "
+			    "`shoal status` in a minute.",
+			    view_text(problem, "Title"), view_text(problem, "Message"));
 }
 
 void progress_urls_print(struct cli *c, const struct progress_set *set)

@@ -186,6 +186,8 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 	if (rc == 0) {
 		p->verdict.deadline = index == w->shown ? waiter_deadline(w, &service.s) : 0;
 		(void)progress_take(p, &service, &tasks, node_active, &w->nodes, clock_mono_ns());
+		if (p->result == VERDICT_SUCCEEDED && p->verdict.unchanged && !p->verdict.job)
+			progress_crash_loop_check(w->c, p, !w->set->stack_changed);
 		if (p->result == VERDICT_WAIT && !w->o->quiet &&
 		    p->verdict.kind != VERDICT_OF_SCALING &&
 		    progress_notice(w->c, p, &service.s, &tasks, clock_mono_ns()))

@@ -141,3 +141,21 @@ int service_rollback_target(struct cli *c, const struct flags *f, const char **r
 	table_done(&version_list_table, &all);
 	return rc;
 }
+
+void service_rollback_report(struct cli *c, const char *service)
+{
+	struct version_list all = {0};
+	struct err e = ERR_INIT;
+	int rc = versions_get(c, service, &(struct strs){0}, &all, &e);
+	uint64_t number = rc == 0 && all.versions.n ? all.versions.v[0].restores : 0;
+	auto_free char *of_stack = NULL;
+
+	LIST_EACH (v, &all.versions)
+		if (v->number == number && v->stack_version && !of_stack)
+			of_stack =
+				xasprintf(" (version %" PRIu64 " of its stack)", v->stack_version);
+	if (number)
+		cli_message(c, "Returning to version %" PRIu64 " of the service%s", number,
+			    str_or_empty(of_stack));
+	table_done(&version_list_table, &all);
+}

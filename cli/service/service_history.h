@@ -10,3 +10,5 @@
  * that version's image. The result is valid as long as `f`.
  */
 int service_rollback_target(struct cli *c, const struct flags *f, const char **ret, struct err *e);
+/* Prints the version to which the service has just been rolled back, if its history has that. */
+void service_rollback_report(struct cli *c, const char *service);

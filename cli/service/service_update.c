@@ -88,6 +88,7 @@ static int update(struct cli *c, const struct flags *f, struct progress_set *mad
 	if (rc == 0)
 		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "good" : NULL, f, e);
 	if (rc == 0 && flag_true(f, "rollback")) {
+		service_rollback_report(c, s.s.o.id);
 		(void)progress_add(made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
 	} else if (rc == 0) {
 		struct progress *p =
@@ -135,8 +136,10 @@ int cli_service_rollback(struct cli *c, const struct flags *f)
 		rc = service_rollback_target(c, f, &target, &e);
 	if (rc == 0)
 		rc = service_put(c, &s, &body, target, f, &e);
-	if (rc == 0)
+	if (rc == 0) {
+		service_rollback_report(c, s.s.o.id);
 		(void)progress_add(&made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
+	}
 	table_done(&service_view_table, &s);
 	return rc < 0 ? cli_fail(c, &e) : update_watch(c, f, &made);
 }

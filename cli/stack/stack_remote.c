@@ -151,6 +151,7 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 					  was ? &was->s : NULL, sent);
 
 	verdict_begin_stack(&p->verdict, was ? &was->s : NULL, object_is(o, NULL, "none"));
+	set->stack_changed |= !object_is(o, NULL, "none");
 	p->verdict.idle = o->idle;
 	if (o->previous_version) /* the service may have changed since `was` was read */
 		p->verdict.before.version = o->previous_version;

@@ -488,7 +488,7 @@ paths:
         - $ref: "#/components/parameters/StackProgress"
         - $ref: "#/components/parameters/StackTimeout"
         - $ref: "#/components/parameters/RestoreSecrets"
-        - {name: version, in: query, description: By default the last good one. Required if there is none., schema: {type: integer, format: int64}}
+        - {name: version, in: query, description: By default the last good one. Required if there is none or the stack has already been rolled back., schema: {type: integer, format: int64}}
       responses:
         "200": {$ref: "#/components/responses/StackChanged"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -2551,7 +2551,7 @@ components:
     RestoreSecrets:
       name: restore-secrets
       in: query
-      description: A rollback restores the version's values of secrets, instead of keeping the current ones.
+      description: A rollback restores the version's values of secrets, instead of keeping the current ones. It is refused if one is no longer stored.
       schema: {type: boolean}
     ServiceRollback:
       name: rollback

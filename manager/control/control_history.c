@@ -99,6 +99,32 @@ const char *control_secret_held(const struct task_spec *task, const char *name)
 	return NULL;
 }
 
+const char *control_secret_lost(const struct store *view, const struct service_spec *spec)
+{
+	if (spec->task.container)
+		LIST_EACH (ref, &spec->task.container->secrets)
+			if (str_is_set(ref->id) && !store_get(view, KIND_SECRET, ref->id))
+				return ref->name;
+	return NULL;
+}
+
+/* Warns if `to` takes the place of a secret of another name, which is how Swarm rotates one. */
+static void secret_rename_warn(struct control *c, const struct service *s,
+			       const struct secret_ref *to)
+{
+	const struct task_spec *task = s ? service_regular_task(s) : NULL;
+
+	if (!task || !task->container || !to->file)
+		return;
+	LIST_EACH (ref, &task->container->secrets)
+		if (ref->file && str_same(ref->file->name, to->file->name) &&
+		    !str_same(ref->name, to->name))
+			*LIST_ADD(&c->answer->warnings) = xasprintf(
+				"service %s gets the earlier secret %s in place of %s, as the file "
+				"%s; if that value is no longer valid, deploy %s again",
+				s->spec.name, to->name, ref->name, to->file->name, ref->name);
+}
+
 /* Returns the ID of the value that `s` has for a secret, or else of its latest value; or NULL. */
 static const char *secret_current(const struct control *c, const struct service *s,
 				  const char *name)
@@ -121,6 +147,7 @@ bool control_history_secrets_keep(struct control *c, const struct service *s, bo
 		const char *current = secret_current(c, s, ref->name);
 		bool stored = store_get(c->view, KIND_SECRET, str_or_empty(ref->id)) != NULL;
 
+		secret_rename_warn(c, s, ref);
 		if (!current || str_same(current, ref->id))
 			continue;
 		if (stored && restore) {
@@ -133,9 +160,11 @@ bool control_history_secrets_keep(struct control *c, const struct service *s, bo
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"service %s keeps the current value of secret %s; the earlier one %s",
 			to->name, ref->name,
-			stored ? "needs --restore-secrets" : "is no longer stored");
+			stored ? "is deleted once nothing uses it, unless this rollback has "
+				 "--restore-secrets"
+			       : "is no longer stored");
 		str_set(&ref->id, current);
-		kept |= stored;
+		kept = true;
 	}
 	return kept;
 }
@@ -294,6 +323,25 @@ static int target_stage(struct control *c, struct service *s, struct control_req
 	return version_stage(c, s, r->to_version, e);
 }
 
+/* Settles the secrets of the staged target. Fails if the rollback cannot do what `r` asks. */
+static int secrets_stage(struct control *c, struct service *s, const struct control_request *r,
+			 struct err *e)
+{
+	const char *lost = control_secret_lost(c->view, s->previous_spec);
+	auto_free char *to = NULL;
+
+	if (!(lost && r->restore_secrets) &&
+	    !(control_history_secrets_keep(c, s, r->restore_secrets, s->previous_spec) &&
+	      service_version_specs_equal(s->previous_spec, &s->spec)))
+		return 0;
+	if (lost)
+		return err_set(e, -EINVAL, ROLLBACK_SECRET_LOST, lost);
+	to = r->to_version ? xasprintf("--to %" PRIu64 " ", r->to_version) : NULL;
+	return err_set(e, -EINVAL,
+		       ROLLBACK_ONLY_SECRETS "`shoal service rollback %s--restore-secrets %s`",
+		       str_or_empty(to), s->spec.name);
+}
+
 int control_history_stage(struct control *c, struct service *s, struct control_request *r,
 			  struct err *e)
 {
@@ -302,11 +350,8 @@ int control_history_stage(struct control *c, struct service *s, struct control_r
 
 	if (rc == 0 && !service_version_specs_equal(s->previous_spec, &s->spec))
 		control_history_scale_warn(c, s, s->previous_spec);
-	if (rc == 0 && control_history_secrets_keep(c, s, r->restore_secrets, s->previous_spec) &&
-	    service_version_specs_equal(s->previous_spec, &s->spec))
-		rc = err_set(e, -EINVAL,
-			     ROLLBACK_ONLY_SECRETS "`shoal service rollback --restore-secrets %s`",
-			     s->spec.name);
+	if (rc == 0)
+		rc = secrets_stage(c, s, r, e);
 	if (rc == 0 && access_is_scoped(c->token))
 		rc = policy_service_check(c->token, c->view, s->previous_spec, e);
 	if (rc < 0 && named)

@@ -32,13 +32,19 @@ int control_history_stage(struct control *c, struct service *s, struct control_r
 #define ROLLBACK_ONLY_SECRETS                                                             \
 	"that version differs only in the values of secrets, which a rollback keeps; to " \
 	"restore them, run "
+/* The reason for refusing a rollback that needs a deleted value. It takes the secret's name. */
+#define ROLLBACK_SECRET_LOST                                                                   \
+	"that version's value of secret %s is no longer stored; to use it, rotate the secret " \
+	"again"
 
+/* Returns the name of a secret whose value in `spec` is no longer stored, or NULL. */
+const char *control_secret_lost(const struct store *view, const struct service_spec *spec);
 /* Returns the ID that `task`, which may be NULL, has for the secret `name`; or NULL. */
 const char *control_secret_held(const struct task_spec *task, const char *name);
 /*
  * Gives `to`, which a rollback restores, the current values of its secrets, and warns of each one
  * that differs. With `restore`, it keeps its own if they are still stored. `s` is NULL if the
- * rollback creates the service. Returns whether `restore` would have made a difference.
+ * rollback creates the service. Returns whether it has changed `to`.
  */
 bool control_history_secrets_keep(struct control *c, const struct service *s, bool restore,
 				  struct service_spec *to);

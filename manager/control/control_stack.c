@@ -12,7 +12,6 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control_follow.h"
-#include "manager/control/control_history.h"
 #include "manager/control/control_netpolicy.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/quota/admission.h"
@@ -125,12 +124,8 @@ static void stack_content_apply(struct stack_change *x)
 	stack_services_apply(x);
 	stack_addresses_check(x);
 	stack_renames_check(x);
-	if (x->rollback.keeps_secret && !x->result->changed && !x->result->errors.n)
-		stack_note_add(x, KIND_STACK, stack, NULL, -EINVAL,
-			       "cannot roll back stack %s to version %" PRIu64
-			       ": " ROLLBACK_ONLY_SECRETS
-			       "`shoal stack rollback --restore-secrets %s`",
-			       stack, x->target->number, stack);
+	if (x->target && !x->request->guarded && !x->result->errors.n)
+		stack_target_check(x);
 	stack_expiry_check(x);
 	stack_repetition_check(x);
 	strs_done(&x->rejecting);

@@ -19,8 +19,9 @@ struct stack_rollback {
 	struct stack_content content;
 	struct strmap spared, substituted; /* the keys are services */
 	bool repeated;                     /* the stack has already been rolled back */
-	bool restores_secrets; /* it was asked to, or undoes a deployment that has failed */
-	bool keeps_secret;     /* a service keeps another value of a secret than the target has */
+	bool restores_secrets;   /* it was asked to, or undoes a deployment that has failed */
+	bool keeps_secret;       /* a service keeps another value of a secret than the target has */
+	const char *lost_secret; /* one whose value in `content` is no longer stored, or NULL */
 };
 
 struct stack_change {
@@ -103,6 +104,8 @@ void stack_renames_check(struct stack_change *x);
 int stack_target_find(struct stack_change *x, struct err *e);
 /* Sets x->rollback and x->content from x->target. stack_target_done() frees them. */
 void stack_target_take(struct stack_change *x);
+/* Refuses a staged rollback that cannot restore the secrets as asked, or changes nothing. */
+void stack_target_check(struct stack_change *x);
 void stack_target_done(struct stack_change *x);
 /* Returns the pins that a rollback gives to a service of x->content, as a shallow copy. */
 struct image_pins stack_target_pins(const struct stack_change *x, const struct service_spec *spec);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/access/access.h"
+#include "manager/control/control_history.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
@@ -222,6 +223,8 @@ static void content_compose(struct stack_change *x, const struct stack_conclusio
 			differs |= service_spare(x, c, spec);
 		if (fate == FATE_SUBSTITUTED)
 			service_substitute(x, spec);
+		if (!x->rollback.lost_secret)
+			x->rollback.lost_secret = control_secret_lost(x->control->view, spec);
 	}
 	if (differs || x->rollback.substituted.n) {
 		free(content->source.p);
@@ -272,8 +275,10 @@ static void variables_check(struct stack_change *x)
 			"secret %s has changed since that version, whose services keep their "
 			"earlier value of the variable %s, if they had one; %s",
 			v->value, v->key,
-			loses ? "revert the commits instead, or pass --restore-secrets"
-			      : "if that is no longer valid, revert the commits instead");
+			!loses ? "if that is no longer valid, revert the commits instead"
+			: x->rollback.lost_secret
+				? "revert the commits instead"
+				: "revert the commits instead, or pass --restore-secrets");
 	}
 }
 
@@ -294,13 +299,38 @@ void stack_target_take(struct stack_change *x)
 			       "version %" PRIu64
 			       " of stack %s has failed or was rolled back before",
 			       v->number, stack);
-	if (x->rollback.repeated)
-		stack_note_add(
-			x, KIND_STACK, stack, NULL, 0,
-			"stack %s has already been rolled back; to go further, name a version "
-			"from `shoal stack history %s`",
-			stack, stack);
 	table_done(&stack_conclusion_table, &c);
+}
+
+void stack_target_check(struct stack_change *x)
+{
+	const struct store *view = x->control->view;
+	const struct stack_rollback *r = &x->rollback;
+	const char *stack = x->request->name;
+	uint64_t number = x->result->restores;
+	bool idle = !x->result->changed;
+	const struct stack_version *current = stack_version_find(view, stack, 0);
+	/* A repeat may wait for the first, or undo a deployment whose services have gone back. */
+	bool refused = idle && (x->target == current || current->restores) &&
+		       stack_version_result(view, stack, current) != STACK_PROGRESSING;
+
+	if (r->lost_secret && (r->restores_secrets || (idle && !r->repeated)))
+		stack_note_add(x, KIND_STACK, stack, NULL, -EINVAL,
+			       "cannot roll back stack %s to version %" PRIu64
+			       ": " ROLLBACK_SECRET_LOST,
+			       stack, number, r->lost_secret);
+	else if (r->keeps_secret && idle && !r->repeated)
+		stack_note_add(x, KIND_STACK, stack, NULL, -EINVAL,
+			       "cannot roll back stack %s to version %" PRIu64
+			       ": " ROLLBACK_ONLY_SECRETS "`shoal stack rollback --to %" PRIu64
+			       " --restore-secrets %s`",
+			       stack, number, x->target->number, stack);
+	else if (r->repeated)
+		stack_note_add(
+			x, KIND_STACK, stack, NULL, refused ? -EINVAL : 0,
+			"stack %s has already been rolled back to version %" PRIu64
+			"%s; to go to another, name it from `shoal stack history %s` with --to",
+			stack, number, refused ? ", so nothing was changed" : "", stack);
 }
 
 void stack_target_done(struct stack_change *x)

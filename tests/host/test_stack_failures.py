@@ -132,8 +132,8 @@ def test_repeating_a_failed_deployment_changes_nothing(stack):
     assert f"`shoal service update {stack.name}_web`" in said
     assert stack.run("service", "inspect", "-f", "{{.UpdateStatus.StartedAt}}", f"{stack.name}_web") == paused
     assert stack.results() == ["succeeded", "failed", "succeeded"]
-    for _ in range(2):
-        assert "Returning to version 1" in stack.run("stack", "rollback", "-q", stack.name)
+    assert "Returning to version 1" in stack.run("stack", "rollback", "-q", stack.name)
+    assert "nothing was changed" in stack.run("stack", "rollback", "-q", stack.name, code=1)
     assert stack.serves("web") == ["1"] * 3 and len(stack.results()) == 4
 
 
@@ -302,3 +302,34 @@ def test_an_interrupted_wait_exits_with_130_and_the_deployment_continues(stack, 
         finally:
             client.kill()
     wait_for("the task runs", lambda: stack.containers("web"))
+
+
+@pytest.mark.slow
+def test_a_rollback_names_its_version_and_a_secret_of_another_name(stack, tmp_path):
+    web = f"{stack.name}_web"
+    (tmp_path / "key").write_text("value")
+    for name in "k_v1", "k_v2":
+        file = {"services": {"web": {**service("1", replicas=0), "secrets": ["k"]}},
+                "secrets": {"k": {"file": str(tmp_path / "key"), "name": name}}}
+        stack.run("stack", "deploy", "--resolve-image=never", "-c", "-", stack.name, stdin=json.dumps(file))
+    warning = f"service {web} gets the earlier secret k_v1 in place of k_v2, as the file k;"
+    assert stack.run("stack", "rollback", "--dry-run", stack.name).count(warning) == 1
+    assert warning in stack.run("service", "plan", "--rollback", web)
+    assert warning in stack.run("stack", "rollback", stack.name)
+    assert "Returning to version 2 of the service (version 2 of its stack)" in stack.run("service", "rollback", web)
+
+
+@pytest.mark.slow
+def test_a_repeated_deployment_fails_while_the_tasks_keep_crashing(stack):
+    def deploy(code, **others):
+        file = json.dumps({"services": {"web": web, **others}})
+        return stack.run("stack", "deploy", "--resolve-image=never", "-c", "-", stack.name, code=code, stdin=file)
+
+    web = {**service("1"), "command": ["sh", "-c", "sleep 4; exit 1"]}
+    web["deploy"]["restart_policy"] = {"delay": "100ms"}
+    deploy(0)
+    wait_for("the crash loop", lambda: "keep failing" in subprocess.run(
+        [SHOAL, "-H", stack.shoal.host, "status"], capture_output=True, text=True, timeout=60).stdout, seconds=90)
+    said = deploy(1)
+    assert "its tasks keep failing" in said and "verify: Service" not in said
+    assert f"{stack.name}_web: not verified" in deploy(0, side=service("1", replicas=0))

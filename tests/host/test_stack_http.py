@@ -375,3 +375,12 @@ def test_a_stack_expires_with_its_volume(stack):
     stack.put(text, query="expires=1ms&expire-volumes")
     wait_for("the volume is deleted", lambda: not volumes(), 60)
     stack.get(status=404)
+
+
+@pytest.mark.slow
+def test_a_repeated_deployment_fails_while_the_tasks_keep_crashing(stack):
+    text = running("[sh, -c, 'sleep 4; exit 1']", "restart_policy: {delay: 100ms}")
+    stack.put(text, 201, "wait&progress=0")
+    wait_for("the crash loop", lambda: "tasks-failing" in stack.caller.text(f"/problems?service={stack.name}_web"),
+             seconds=90)
+    assert "its tasks keep failing" in stack.put(text, 424, "wait&progress=0")["Verdict"]["Message"]

@@ -480,8 +480,11 @@ bool stack_rollback(void)
 	command_begin("stack rollback");
 	stack_rollback_begin(false);
 	if (stack_write(CONTROL_STACK_ROLLBACK, &(struct stack_request){0}) < 0) {
+		bool repeated = strstr(refusal.msg, "has already been rolled back") != NULL;
+
 		EACH_APP (a)
-			if (history.stack_back[a->role])
+			if (history.stack_back[a->role] &&
+			    !(repeated && a->shown == history.stack_back[a->role]))
 				check_refusal(command, refusal.msg);
 		return false;
 	}

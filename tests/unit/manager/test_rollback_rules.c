@@ -94,6 +94,37 @@ static void a_version_stays_failed_after_its_service_is_removed(void **state)
 	assert_runs("V=1");
 }
 
+static void a_repeated_rollback_waits_for_the_first_or_fails(void **state)
+{
+	release(1, OK);
+	release(2, OK);
+	assert_done(restore("ci", 0));
+	assert_done(restore("ci", 0));
+	conclude("shop_web", OK);
+	assert_fails(restore("ci", 0), -EINVAL, "rolled back to version 1, so nothing was changed");
+	assert_done(restore("ci", 2));
+	conclude("shop_web", OK);
+	assert_fails(restore("ci", 0), -EINVAL, "rolled back to version 2, so nothing was changed");
+}
+
+static void a_rollback_of_a_stack_fails_after_two_of_its_service(void **state)
+{
+	release(1, OK);
+	release(2, OK);
+	for (int i = 0; i < 2; i++) {
+		assert_done(roll_back_web(SHOAL));
+		conclude("shop_web", OK);
+	}
+	assert_runs("V=2");
+	assert_fails(restore("ci", 0), -EINVAL, "nothing was changed");
+	assert_done(restore("ci", 1));
+	conclude("shop_web", OK);
+	assert_done(roll_back_web(SHOAL));
+	conclude("shop_web", OK);
+	assert_runs("V=2");
+	assert_fails(restore("ci", 0), -EINVAL, "nothing was changed");
+}
+
 /* ---- The scale ---- */
 
 static void stopping_a_service_before_a_deployment_is_no_version(void **state)
@@ -179,7 +210,7 @@ static void a_rollback_of_a_stack_keeps_a_rotated_secret_unless_asked(void **sta
 	assert_done(restore("ci", 0));
 	assert_runs("V=1");
 	assert_true(secret_value() == 'b' && warned("keeps the current value of secret shop_key"));
-	assert_fails(restore("ci", 1), -EINVAL, "differs only in the values of secrets");
+	assert_fails(restore("ci", 1), -EINVAL, "rollback --to 1 --restore-secrets shop");
 	assert_done(restore_with_secrets("ci", 1));
 	assert_true(secret_value() == 'a' && warned("gets an earlier value of secret shop_key"));
 }
@@ -199,6 +230,27 @@ static void a_rollback_of_a_service_keeps_a_rotated_secret_unless_asked(void **s
 	assert_done(
 		roll_back_web((struct control_request){.to_version = 1, .restore_secrets = true}));
 	assert_int_equal(secret_value(), 'a');
+}
+
+static void a_rollback_that_needs_a_deleted_value_changes_nothing(void **state)
+{
+	const char *lost = "value of secret shop_key is no longer stored";
+	auto_free char *first = NULL;
+
+	secret_release("a", 1, OK);
+	first = xstrdup(web()->secrets.v[0].id);
+	secret_release("b", 2, OK);
+	secret_release("c", 3, OK);
+	assert_done(on_object(ADMIN, CONTROL_SECRET_REMOVE, first));
+	assert_fails(restore_with_secrets("ci", 1), -EINVAL, lost);
+	assert_fails(
+		roll_back_web((struct control_request){.to_version = 1, .restore_secrets = true}),
+		-EINVAL, lost);
+	assert_runs("V=3");
+	assert_done(restore("ci", 1));
+	assert_runs("V=1");
+	assert_fails(restore("ci", 1), -EINVAL, lost);
+	assert_fails(roll_back_web((struct control_request){.to_version = 1}), -EINVAL, lost);
 }
 
 static void a_rollback_on_failure_undoes_the_secret_that_has_failed(void **state)
@@ -285,12 +337,15 @@ int main(void)
 		STACK_TEST(a_rollback_leaves_a_service_alone_that_never_served_before),
 		STACK_TEST(dockers_rollback_skips_a_previous_spec_that_has_failed),
 		STACK_TEST(a_version_stays_failed_after_its_service_is_removed),
+		STACK_TEST(a_repeated_rollback_waits_for_the_first_or_fails),
+		STACK_TEST(a_rollback_of_a_stack_fails_after_two_of_its_service),
 		STACK_TEST(stopping_a_service_before_a_deployment_is_no_version),
 		STACK_TEST(a_rollback_of_a_stack_keeps_the_scale),
 		STACK_TEST(a_rollback_of_a_service_keeps_the_scale_that_the_update_has_set),
 		STACK_TEST(only_dockers_rollback_undoes_a_scaling),
 		STACK_TEST(a_rollback_of_a_stack_keeps_a_rotated_secret_unless_asked),
 		STACK_TEST(a_rollback_of_a_service_keeps_a_rotated_secret_unless_asked),
+		STACK_TEST(a_rollback_that_needs_a_deleted_value_changes_nothing),
 		STACK_TEST(a_rollback_on_failure_undoes_the_secret_that_has_failed),
 		STACK_TEST(the_current_version_is_the_one_that_runs),
 		STACK_TEST(a_version_of_a_service_has_the_number_of_its_stack),

@@ -20,13 +20,13 @@ static void a_rollback_skips_failed_versions_and_repeating_it_changes_nothing(vo
 	release(4, DEPLOYMENT_PROGRESSING);
 	release(5, DEPLOYMENT_FAILED);
 	assert_history("1:succeeded 2:succeeded 3:failed 4:superseded 5:failed");
-	for (int i = 0; i < 3; i++) {
+	for (int i = 0; i < 2; i++) {
 		assert_done(restore("ci", 0));
 		assert_string_equal(web()->env.v[0], "V=2");
 		assert_true(result->version == 6 && result->restores == 2 && result->changed == !i);
-		if (i)
-			conclude("shop_web", DEPLOYMENT_SUCCEEDED);
 	}
+	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
+	assert_fails(restore("ci", 0), -EINVAL, "nothing was changed");
 	assert_history("1:succeeded 2:succeeded 3:failed 4:superseded 5:rolled-back 6:succeeded");
 	assert_done(restore("ci", 3));
 	assert_true(warned("version 3 of stack shop has failed"));
