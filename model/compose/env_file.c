@@ -194,6 +194,11 @@ static int assignments_read(const char *name, const char *text, struct compose_a
 
 	while (rc == 0 && text_line_next(&r.lines)) {
 		text_line_trim(&r.lines);
+		if (r.lines.n && *r.lines.line == '#' && memchr(r.lines.line, '\r', r.lines.n))
+			return err_set(e, -EINVAL,
+				       "%s:%zu: the comment ends with CR alone, and would hide the "
+				       "next line; save the file with LF or CRLF line ends",
+				       name, r.lines.number);
 		if (!r.lines.n || *r.lines.line == '#')
 			continue;
 		r.a = LIST_ADD(ret);
