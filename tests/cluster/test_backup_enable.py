@@ -61,12 +61,9 @@ def test_a_password_file_that_restic_accepts_yields_the_same_keys(swarm, reposit
 
 
 def test_the_variables_can_name_the_repository_and_no_credential_is_shown(swarm, repository, tmp_path):
-    variables = (f'export RESTIC_REPOSITORY="{repository.path}"\r\n\r\nRESTIC_PASSWORD=\'{PASSWORD}\'\r\n'
-                 "export AWS_SECRET_ACCESS_KEY='very$secret' # rotated\r\n")
-    (tmp_path / "env").write_bytes(f"\ufeff# backups\r{variables}".encode())
-    error = fails(swarm, "m1", "backup", "enable", "--env-file", tmp_path / "env")
-    assert ":1: the comment ends with CR alone" in error
-    (tmp_path / "env").write_bytes(f"\ufeff# backups\r\n{variables}".encode())
+    (tmp_path / "env").write_bytes(
+        f'\ufeff# backups\rexport RESTIC_REPOSITORY="{repository.path}"\r\n\r\nRESTIC_PASSWORD=\'{PASSWORD}\'\r\n'
+        "export AWS_SECRET_ACCESS_KEY='very$secret' # rotated\r\n".encode())
     ok(swarm, "m1", "backup", "enable", "--env-file", tmp_path / "env")
     shown = json.dumps(swarm.get("m1", "/backup")) + ok(swarm, "m1", "audit", "--format=json") + swarm.log("m1")
     assert "BackupEnable" in shown

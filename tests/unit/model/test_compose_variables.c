@@ -84,6 +84,7 @@ static void an_unread_character_is_an_error_with_its_line(void **state)
 		{"A=\"\nC:\\0secret\"", "f:2: the value of A has \\0", "\nC:0secret"},
 		{"A=1\n[default]=\n{\"secret\":1}", "f:3: expected NAME=value", "1"},
 		{"A=1\rB=secret\r", "f:1: the lines end with CR alone", "1"},
+		{"A=1\n# c\rB=secret\n", "f:2: the comment ends with CR alone", "1"},
 		{"B=1 # c\r\n\r\nA='secret\n\n", "f:3: unterminated quote", NULL},
 		{"B=1\n=secret", "f:2: expected NAME=value", NULL},
 		{"B C=secret", "f:1: expected NAME=value", NULL},
