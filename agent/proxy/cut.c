@@ -73,7 +73,8 @@ static void cut_on_listing(struct proxy *p, char *reply)
 /* Queries the stream of a line such as "0x5a40: ... be=b1 srv=t1 ... scf=[8,0h,fd=11] ...". */
 static bool cut_stream_query(struct proxy *p, const char *line)
 {
-	const char *client = strstr(line, " scf=["), *fd_text = client ? strstr(client, "fd=") : NULL;
+	const char *client = strstr(line, " scf=["),
+		   *fd_text = client ? strstr(client, "fd=") : NULL;
 	auto_free char *command = xasprintf("show sess 0x%llx\n", strtoull(line, NULL, 16));
 	auto_close int fd = -1;
 
@@ -92,7 +93,8 @@ bool proxy_cut_step(struct proxy *p, const char *command)
 	if (strncmp(command, PROXY_END_SESSIONS, strlen(PROXY_END_SESSIONS)) != 0)
 		return false;
 	if (!c->listing)
-		return proxy_command_send(p, PROXY_ADMIN_SOCKET, "show sess\n", cut_on_listing) == 0;
+		return proxy_command_send(p, PROXY_ADMIN_SOCKET, "show sess\n", cut_on_listing) ==
+		       0;
 	command += strlen(PROXY_END_SESSIONS);
 	server = command + strcspn(command, "/") + 1;
 	n = (int)strcspn(server, "\n");

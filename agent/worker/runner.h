@@ -21,7 +21,7 @@ struct runner_state {
 	enum task_wait starting; /* what it waits for, if it is running but not ready */
 	const char *unreachable; /* with `starting`: why the HTTP proxy cannot reach it, or NULL */
 	bool unhealthy, paused;
-	bool attached; /* a client is attached to it; only `inspect` sets this */
+	bool attached;  /* a client is attached to it; only `inspect` sets this */
 	bool unready;   /* it has a readiness probe that is not passing */
 	bool releasing; /* it has exited, but counts as running until its volumes are released */
 	const char *container; /* container ID */

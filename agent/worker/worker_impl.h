@@ -59,7 +59,7 @@ struct work {
 	bool position_unknown;     /* its record is from an earlier release */
 	bool omitted_unconfirmed;  /* and a manager that may be lagging has omitted it */
 	enum work_restart restart;
-	uint64_t due_ms; /* loop time of the next attempt, or 0 */
+	uint64_t due_ms;    /* loop time of the next attempt, or 0 */
 	uint64_t client_ms; /* loop time until which its start waits for a client, or 0 */
 	struct multimap_links links;
 	struct work *prev, *next; /* in the list of unsaved tasks, or NULL */

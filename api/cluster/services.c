@@ -609,7 +609,8 @@ static const struct api_route routes[] = {
 	{"POST", "/services/{id}/promote", api_swarm_read, API_BODY_NONE, promote_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
 	{"POST", "/services/{id}/run", api_swarm_read, API_BODY_JSON, service_run_ready},
-	{"POST", "/services/{id}/run/attached", api_swarm_read, API_BODY_JSON, service_run_attached_ready},
+	{"POST", "/services/{id}/run/attached", api_swarm_read, API_BODY_JSON,
+	 service_run_attached_ready},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},
 };
 

@@ -414,7 +414,8 @@ static ssize_t stream_read(void *cls, uint64_t pos, char *to, size_t max)
 	if (st->queue.len > st->off)
 		return (ssize_t)stream_take(st, to, max);
 	if (st->ended)
-		return st->failed ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;
+		return st->failed ? MHD_CONTENT_READER_END_WITH_ERROR
+				  : MHD_CONTENT_READER_END_OF_STREAM;
 	http_conn_suspend(c, EPOLLRDHUP);
 	return 0;
 }

@@ -3,9 +3,9 @@
  */
 #pragma once
 
-#define LIMIT_LOG_FILE_SIZE (10 << 20) /* bytes of a json-file log's file, without max-size */
-#define LIMIT_LOG_FILES_KEPT 5         /* files of such a log, without max-file */
-#define LIMIT_LOG_HELD_FILES 16        /* later files that a slow reader keeps open */
+#define LIMIT_LOG_FILE_SIZE (10 << 20)   /* bytes of a json-file log's file, without max-size */
+#define LIMIT_LOG_FILES_KEPT 5           /* files of such a log, without max-file */
+#define LIMIT_LOG_HELD_FILES 16          /* later files that a slow reader keeps open */
 #define LIMIT_LOG_HELD_BYTES (256 << 20) /* their bytes, from which on it opens no further one */
 
 #define LIMIT_LOG_BUFFER_DEFAULT (1u << 20) /* bytes queued in non-blocking mode, as in Docker */

@@ -70,7 +70,8 @@ int demux_take(struct demux *d, const void *bytes, size_t n, struct err *e)
 			if (d->head_len == sizeof d->head && demux_head_check(d, e) < 0)
 				return e->code;
 			if (d->head_len == sizeof d->head && !d->left)
-				*(d->head[0] == STREAM_STDIN ? &d->input_read : &d->has_empty_frame) = true;
+				*(d->head[0] == STREAM_STDIN ? &d->input_read
+							     : &d->has_empty_frame) = true;
 		} else {
 			len = MIN_OF(n, d->left);
 			if (body_take(d, p, len, e) < 0)

@@ -21,7 +21,7 @@
 #include "model/swarm/service.h"
 #include "model/wire/log_archive.h"
 
-#define CHECK_MS 250 /* how often unconnected parts are checked */
+#define CHECK_MS 250    /* how often unconnected parts are checked */
 #define REPORT_MAX 300u /* bytes of a node's text */
 #define MISSING_MAX (16u << 10)
 #define TURN_BYTES (256u << 10) /* of queued entries, before yielding to the event loop */
@@ -289,7 +289,8 @@ static void part_caught_up(struct part *p, const struct frame_view *f)
 static void part_skipped(struct part *p, const struct frame_view *f)
 {
 	if (!p->skipped)
-		p->skipped = xstrndup(f->len ? (const char *)f->payload : "", MIN_OF(f->len, REPORT_MAX));
+		p->skipped = xstrndup(f->len ? (const char *)f->payload : "",
+				      MIN_OF(f->len, REPORT_MAX));
 	if (!p->logs->options.follow)
 		return;
 	p->ended = true;

@@ -102,8 +102,8 @@ struct compose_project {
 	MAP_OF(unsigned) used_variables;
 	struct strs unset;         /* the variables that have been reported as not set */
 	bool needs_earlier_syntax; /* the current one would give another result */
-	struct strmap shipped; /* the digests by compose_file_key() */
-	struct strs inactive;  /* the keys of the services whose profiles are not active */
+	struct strmap shipped;     /* the digests by compose_file_key() */
+	struct strs inactive;      /* the keys of the services whose profiles are not active */
 };
 
 /* Loads a project. `in` must outlive it. Call compose_project_done() even after a failure. */

@@ -7,10 +7,8 @@
 
 #define T struct data_task
 static const struct field data_task_fields[] = {
-	FIELD_STR(T, 1, task, NULL, 0),
-	FIELD_I64(T, 2, since, NULL, 0),
-	FIELD_U64(T, 3, skip, NULL, 0),
-	FIELD_BOOL(T, 4, final, NULL, 0),
+	FIELD_STR(T, 1, task, NULL, 0),     FIELD_I64(T, 2, since, NULL, 0),
+	FIELD_U64(T, 3, skip, NULL, 0),     FIELD_BOOL(T, 4, final, NULL, 0),
 	FIELD_U64(T, 5, position, NULL, 0),
 };
 #undef T

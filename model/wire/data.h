@@ -37,20 +37,21 @@ enum data_frame {
 	DATA_DROP = 2,         /* struct data_request; only its ID is used */
 	DATA_TICKET = 3,       /* struct data_ticket; the agent's first frame */
 	DATA_ENTRY = 4,        /* struct data_entry */
-	/* Existing entries are sent, and new ones follow. Optional u64: when the node began, in ns. */
+	/* Existing entries are sent, and new ones follow. Optional u64: when the node began, in ns.
+	 */
 	DATA_CAUGHT_UP = 5,
-	DATA_END = 6,          /* no payload; no more entries follow */
-	DATA_TASK_FINAL = 7,   /* struct data_task; stop waiting for this task's container */
-	DATA_EXEC = 8,         /* struct data_exec; the manager's first frame */
+	DATA_END = 6,        /* no payload; no more entries follow */
+	DATA_TASK_FINAL = 7, /* struct data_task; stop waiting for this task's container */
+	DATA_EXEC = 8,       /* struct data_exec; the manager's first frame */
 	DATA_OPEN = 9,   /* no payload; the process is about to start (if detached, has started) */
 	DATA_INPUT = 10, /* bytes of stdin */
 	DATA_INPUT_END = 11, /* no payload */
 	DATA_TAKEN = 12,     /* u64: how many bytes of input were consumed */
 	DATA_STDOUT = 13,    /* bytes; also a terminal's output */
 	DATA_STDERR = 14,
-	DATA_RESIZE = 15,   /* u32 rows, u32 columns */
-	DATA_EXIT = 16,     /* struct data_exit; the last frame */
-	DATA_TRANSFER = 17, /* struct transfer_request; the manager's first frame */
+	DATA_RESIZE = 15,     /* u32 rows, u32 columns */
+	DATA_EXIT = 16,       /* struct data_exit; the last frame */
+	DATA_TRANSFER = 17,   /* struct transfer_request; the manager's first frame */
 	DATA_INPUT_READ = 18, /* no payload; a task's own command has begun to read its input */
 	DATA_SKIPPED = 19,    /* text that says which lines of a log are missing */
 };
@@ -130,8 +131,8 @@ struct data_entry {
 	uint32_t stream; /* 1 for stdout, 2 for stderr */
 	int64_t time;    /* ns */
 	struct bytes text;
-	char *details;     /* "a=1,b=2" with URL-encoded names and values, or NULL */
-	uint64_t position; /* where to resume after this entry, or 0 */
+	char *details;                 /* "a=1,b=2" with URL-encoded names and values, or NULL */
+	uint64_t position;             /* where to resume after this entry, or 0 */
 	struct archive_origin *origin; /* log_archive.h; usually NULL */
 	struct table_rest *rest;
 };

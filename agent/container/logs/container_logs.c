@@ -41,7 +41,7 @@ struct engine_logs {
 	struct log_cursor cursor;
 	bool opened, all_read;
 	bool holds, reads; /* what the job is to do */
-	struct buf text; /* data read; the first `used` bytes were delivered */
+	struct buf text;   /* data read; the first `used` bytes were delivered */
 	size_t used;
 	int64_t end;   /* the offset in its file at which `text` ends */
 	int64_t lines; /* taken from `text` so far */

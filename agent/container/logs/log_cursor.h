@@ -34,7 +34,7 @@ struct log_cursor {
 	int64_t at;            /* the offset in the uncompressed data */
 	struct log_part held[LIMIT_LOG_HELD_FILES]; /* the files after `part`, oldest first */
 	size_t n_held;
-	int skipped;           /* -errno of a file that could not be opened or decompressed */
+	int skipped; /* -errno of a file that could not be opened or decompressed */
 };
 
 void log_cursor_init(struct log_cursor *c, const char *path);

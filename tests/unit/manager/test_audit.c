@@ -106,8 +106,7 @@ static void a_write_and_its_record_share_a_batch(void **state)
 	r.rollback = true;
 	r.version = record->o.version.index;
 	assert_true(execute(s, &r, NOW_NS));
-	assert_string_equal(newest(s, AUDIT_SWARM, &count)->detail,
-			    "rollback, image nginx");
+	assert_string_equal(newest(s, AUDIT_SWARM, &count)->detail, "rollback, image nginx");
 
 	r.op = CONTROL_SERVICE_REMOVE;
 	r.caller = NULL;
