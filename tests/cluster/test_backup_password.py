@@ -261,14 +261,13 @@ def test_the_search_for_an_earlier_key_has_a_limit(swarm, directory):
 
 @pytest.mark.slow
 def test_system_df_counts_the_local_snapshot(swarm, directory, db):
+    """A node keeps its snapshot only while a fifth of the disk is free (LIMIT_BACKUP_FREE_PART)."""
     size = 4 << 20
     Repository(directory).create().enable(swarm)
     ok(swarm, "m1", "service", "update", "--detach", "--label-add", "shoal.backup=0 3 1 1 *", "db")
     (volume_path(swarm, "w1", "db_data") / "large").write_bytes(os.urandom(size))
     db.back_up("measured")
-    # The schedule's first backup may follow, and renew the snapshot.
-    usage = wait_for("a whole snapshot",
-                     lambda: (df := swarm.get("w1", "/system/df")).get("VolumeCopiesSize", 0) >= size and df, LONG_S)
+    usage = swarm.get("w1", "/system/df")
     assert usage["VolumeCopies"] == 1 and size <= usage["VolumeCopiesSize"] < 2 * size
     assert size <= sum(volume["UsageData"]["Size"] for volume in usage["Volumes"]) < 2 * size
     assert swarm.get("m1", "/nodes/w1/df")["VolumeCopies"] == 1
