@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "api/cluster/rollback_images.h"
 #include "api/cluster/service_history.h"
 #include "api/cluster/service_status.h"
 #include "api/cluster/slots.h"
@@ -260,6 +261,7 @@ static int rollback_arg(struct api_req *r, struct control_request *ret)
 {
 	const char *text = str_or_empty(http_req_arg(r->http, "rollback"));
 
+	ret->restore_secrets = query_bool(r->query, "restore-secrets", false);
 	ret->to_good = strcmp(text, "good") == 0;
 	ret->rollback = ret->to_good || strcmp(text, "previous") == 0;
 	if (strspn(text, "0123456789") == strlen(text) && strlen(text) <= 18)
@@ -319,7 +321,7 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	return 0;
 }
 
-static void service_update(struct api_req *r)
+static void service_update_send(struct api_req *r)
 {
 	struct service_spec spec = {0};
 	struct control_request request = {0};
@@ -329,6 +331,28 @@ static void service_update(struct api_req *r)
 	else
 		api_control(r, &request, 200, updated_write);
 	table_done(&service_spec_table, &spec);
+}
+
+static void service_rollback_ready(struct api_req *r, struct manager *m)
+{
+	struct control_request request = {0};
+
+	if (api_service_update_read(r, NULL, &request) < 0)
+		api_reply_error(r, &r->err);
+	else
+		api_rollback_images_check(r, m, &request, service_update_send);
+}
+
+static void service_update(struct api_req *r)
+{
+	struct control_request request = {0};
+
+	if (rollback_arg(r, &request) < 0)
+		api_reply_error(r, &r->err);
+	else if (request.rollback || request.to_version)
+		api_manager_read(r, service_rollback_ready);
+	else
+		service_update_send(r);
 }
 
 static void service_remove(struct api_req *r)
@@ -377,7 +401,7 @@ static void bind_ready(struct api_req *r, struct manager *m)
 		api_control(r, &request, 200, updated_write);
 }
 
-static void service_run_ready(struct api_req *r, struct manager *m)
+static void service_run(struct api_req *r, struct manager *m, bool attached)
 {
 	const char *auth = http_req_header(r->http, "X-Registry-Auth");
 	struct one_off_request run = {0};
@@ -388,6 +412,7 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 
 	if (rc == 0 && r->body->len)
 		rc = api_req_read(r, &one_off_request_table, &run, &r->err);
+	run.attached = attached;
 	if (rc == 0)
 		rc = control_feature_check(manager_store(m), FEATURE_ONE_OFF, ONE_OFF_FEATURE,
 					   &r->err);
@@ -400,6 +425,17 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 	else
 		api_control(r, &request, 201, api_created_write);
 	table_done(&one_off_request_table, &run);
+}
+
+static void service_run_ready(struct api_req *r, struct manager *m)
+{
+	service_run(r, m, false);
+}
+
+/* It has a route of its own, because an older daemon would ignore a member and run the command. */
+static void service_run_attached_ready(struct api_req *r, struct manager *m)
+{
+	service_run(r, m, true);
 }
 
 static void promote_ready(struct api_req *r, struct manager *m)
@@ -492,6 +528,7 @@ static bool services_list_wants(const struct list_state *l, const struct service
 	return !s->pending_delete && filters_match_prefix(l->filters, "id", s->o.id) &&
 	       filters_match_prefix(l->filters, "name", s->spec.name) &&
 	       filters_match(l->filters, "mode", services_mode_name(&s->spec)) &&
+	       filters_match(l->filters, "runtime", "container") &&
 	       filters_match_labels(l->filters, "label", &s->spec.labels);
 }
 
@@ -572,6 +609,8 @@ static const struct api_route routes[] = {
 	{"POST", "/services/{id}/promote", api_swarm_read, API_BODY_NONE, promote_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
 	{"POST", "/services/{id}/run", api_swarm_read, API_BODY_JSON, service_run_ready},
+	{"POST", "/services/{id}/run/attached", api_swarm_read, API_BODY_JSON,
+	 service_run_attached_ready},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},
 };
 

@@ -129,8 +129,14 @@ static void replay_end(void *arg, const struct err *e)
 	struct attaching *a = arg;
 
 	engine_logs_close(TAKE_PTR(a->logs));
-	if (attach_out_flush(a))
+	if (e) {
+		auto_free char *text = xasprintf("%s\n", err_text(e));
+
+		attach_out_add(a, FRAME_ERROR, text, strlen(text));
+		attach_finish(a);
+	} else if (attach_out_flush(a)) {
 		stream_begin(a);
+	}
 }
 
 static bool replay_begin(struct attaching *a, struct err *e)
@@ -452,7 +458,8 @@ static void attach_hijack(struct api_req *r, struct attaching *a)
 					  .eof = on_eof,
 					  .drain = attach_on_drain,
 					  .lost = attach_on_lost,
-					  .data = a};
+					  .data = a,
+					  .keeps_input = a->exec};
 
 	if (a->ws)
 		http_reply_bare(r->http, &cb);

@@ -8,6 +8,7 @@
 
 #include "agent/engine/engine.h"
 #include "api/call.h"
+#include "api/cluster/rollback_images.h"
 #include "api/error.h"
 #include "api/extension.h"
 #include "api/stack/ship.h"
@@ -36,6 +37,7 @@ void stack_change_done(struct stack_change *c)
 	logins_wipe(c);
 	table_done(&stack_images_table, &c->images);
 	strs_done(&c->resolving);
+	strmap_done(&c->keeping);
 	strs_done(&c->lookups);
 	table_done(&stack_request_table, &c->request);
 	table_done(&stack_result_table, &c->result);
@@ -120,6 +122,7 @@ static int options_read(struct stack_change *c)
 	c->streams = flag_read(r, "progress", true);
 	c->rotate = flag_read(r, "rotate", false);
 	c->request.prune = flag_read(r, "prune", false);
+	c->removes_dropped = !http_query_get(r->query, "prune");
 	c->request.rollback_on_failure = flag_read(r, "rollback-on-failure", false);
 	if (expiry_read(r, &c->request) < 0 ||
 	    query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
@@ -208,7 +211,6 @@ static void change_plan(struct stack_change *c, struct manager *m,
 			const struct control_request *request)
 {
 	const struct store *store = manager_store(m);
-	const struct stack_record *record = store_stack(store, c->request.name);
 	struct api_req *r = c->r;
 	char etag[STACK_ETAG_SIZE];
 	struct plan *plan = NULL;
@@ -229,7 +231,7 @@ static void change_plan(struct stack_change *c, struct manager *m,
 	}
 	stack_etag(store, c->request.name, etag);
 	str_set(&c->result.etag, stack_has_members(store, c->request.name, NULL) ? etag : NULL);
-	c->result.version = record ? record->current : 0;
+	c->result.version = stack_version_number(store, c->request.name);
 	c->result.created = false;
 	LIST_EACH (o, &c->result.objects)
 		if (o->action == STACK_CREATE || o->action == STACK_ROTATE)
@@ -294,6 +296,8 @@ static void change_send(void *arg, int status, const struct control_answer *answ
 	const struct control_request request = {.op = c->op,
 						.stack = &c->request,
 						.check = (uint64_t)c->check,
+						.restore_secrets =
+							flag_read(r, "restore-secrets", false),
 						.caller = &r->caller};
 	struct manager *m = api_pending_end(r, status, e) ? api_manager(r) : NULL;
 	const struct object *o;
@@ -377,8 +381,11 @@ void stack_request_fill(struct stack_change *c, const struct store *store)
 	LIST_MOVE(&content->awaited, &from->awaited);
 	LIST_MOVE(&c->request.one_shots, &from->one_shots);
 	LIST_MOVE(&c->request.external_networks, &from->external_networks);
-	if (json_write(&compose_source_table, &from->source, &source) == 0)
+	if (compose_source_store(&from->source, &source) == 0)
 		content->source = (struct bytes){xmemdup(source.p, source.len), source.len};
+	if (c->removes_dropped &&
+	    control_feature_check(store, FEATURE_DATA_DEFAULTS, "", NULL) == 0)
+		c->request.origin = TAKE_PTR(from->origin);
 	if (c->rotate) {
 		LIST_EACH (spec, &content->secrets)
 			rotation_allow(store, KIND_SECRET, spec);
@@ -507,6 +514,11 @@ void stack_deploy_ready(struct api_req *r, struct manager *m)
 	source_translate(c);
 }
 
+static void rollback_submit(struct api_req *r)
+{
+	change_submit(api_req_state(r));
+}
+
 void stack_rollback_ready(struct api_req *r, struct manager *m)
 {
 	struct stack_change *c = change_new(r, m, CONTROL_STACK_ROLLBACK);
@@ -516,7 +528,13 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 			       "a rollback takes no body: put the version and other parameters "
 			       "into the query");
 	else if (c)
-		change_submit(c);
+		api_rollback_images_check(
+			r, m,
+			&(struct control_request){.op = c->op,
+						  .stack = &c->request,
+						  .restore_secrets =
+							  flag_read(r, "restore-secrets", false)},
+			rollback_submit);
 }
 
 void stack_delete_ready(struct api_req *r, struct manager *m)

@@ -63,6 +63,7 @@ struct stack_change {
 	const struct access_token *token; /* the caller's, or NULL */
 	enum control_op op;
 	bool dry_run, wait, streams, rotate;
+	bool removes_dropped; /* the request says nothing about pruning */
 	int64_t check;
 	int64_t timeout_s; /* without progress; 0 for no limit, -1 for the default */
 
@@ -76,6 +77,8 @@ struct stack_change {
 	enum stack_resolve resolve;
 	struct stack_images images;
 	struct strs resolving; /* the services whose images are looked up */
+	struct strmap keeping; /* by image, one that would keep its digest if the lookup fails */
+	struct err unchecked;  /* the refusal after such a failure */
 	struct strs lookups;   /* those images, each once */
 	size_t lookups_started, lookups_running;
 	bool cancelled; /* no further lookup starts */

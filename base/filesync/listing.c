@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "base/clock.h"
 #include "base/filesync/index_impl.h"
 #include "base/limits/build/source.h"
 
@@ -108,8 +109,11 @@ static int entry_read(struct listing *l, struct sync_stat *st, struct err *e)
 	if (st->size < 0 || strlen(link) >= PATH_MAX || (symbolic && !*link))
 		return err_set(e, -EBADMSG, "received an invalid size or link for %.300s",
 			       st->path);
-	if (regular && !*link)
+	if (regular && !*link && st->size > 0) {
 		fixed.size = st->size;
+		fixed.changed_ns = st->ctime_ns ? st->ctime_ns : st->mtime_ns;
+		fixed.inode = (uint64_t)st->inode;
+	}
 	if (S_ISCHR(fixed.mode) || S_ISBLK(fixed.mode))
 		fixed.device = makedev((unsigned)st->major, (unsigned)st->minor);
 	buf_reset(&l->xattrs);
@@ -121,7 +125,7 @@ static int entry_read(struct listing *l, struct sync_stat *st, struct err *e)
 	return rc;
 }
 
-/* Returns the index's entry for an unchanged file, or NULL. */
+/* Returns the index's entry for a file with unchanged metadata, or NULL. */
 static const struct sync_entry *unchanged_find(struct listing *l, const struct sync_entry *entry)
 {
 	for (; l->old_at < l->old->n; l->old_at++) {
@@ -150,13 +154,19 @@ static int draft_begin(struct listing *l, struct err *e)
 
 static int listing_add(struct listing *l, struct sync_stat *st, struct err *e)
 {
-	const struct sync_entry *entry, *old;
+	const struct sync_entry *old;
+	struct sync_entry *entry;
 	int rc = entry_read(l, st, e);
 
 	if (rc < 0)
 		return rc;
-	entry = (const struct sync_entry *)l->entry.p;
+	entry = (struct sync_entry *)l->entry.p;
 	old = unchanged_find(l, entry);
+	/* A time in whole seconds is a fixed date or too coarse, so it cannot reveal a change. */
+	if (old && entry->size > 0 && entry->changed_ns % NS_PER_SEC == 0) {
+		entry->state = SYNC_UNVERIFIED;
+		old = NULL;
+	}
 	if (old && l->draft->fd < 0 && l->old_at == l->n_equal + 1) {
 		l->n_equal++;
 		return 0;

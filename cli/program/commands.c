@@ -41,6 +41,7 @@ static const struct flag rollback_flags[] = {
 	CONVERGE,
 	{"check-index", 0, FLAG_UINT,
 	 "Fail if the swarm has changed since the plan with this index"},
+	{"restore-secrets", 0, FLAG_BOOL, "Restore that version's values of secrets too"},
 	{"to", 0, FLAG_UINT, "Return to this version of 'service history'"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag exec_flags[] = {
@@ -62,7 +63,7 @@ static const struct flag task_flags[] = {TASK_FLAGS};
 	 "Default node addresses for the routing mesh's ports (\"\" = all)"}, \
 	{"dispatcher-heartbeat", 0, FLAG_DURATION, "Dispatcher heartbeat period (default 5s)"}, \
 	{"encrypt", 0, FLAG_BOOL, "Encrypt all traffic between nodes (the default in a new swarm)"}, \
-	{"max-snapshots", 0, FLAG_UINT, "Stored for compatibility with Docker; has no effect"}, \
+	{"max-snapshots", 0, FLAG_UINT, "Number of additional Raft snapshots to retain; only 0 is accepted"}, \
 	{"progress-deadline", 0, FLAG_DURATION, \
 	 "Time without progress after which a deployment fails (default 10m, 0 = unlimited)"}, \
 	{"snapshot-interval", 0, FLAG_UINT, \
@@ -314,8 +315,11 @@ static const struct flag service_run_flags[] = {
 	{"env", 'e', FLAG_LIST, "Set environment variables"},
 	{"env-file", 0, FLAG_LIST, "Read in a file of environment variables"},
 	{"image", 0, FLAG_STRING, "Run this image instead of the service's"},
+	{"interactive", 'i', FLAG_BOOL,
+	 "Forward STDIN (default: if it is no terminal, and the command reads it)"},
 	{"no-resolve-image", 0, FLAG_BOOL, "Do not query the registry for the digest of --image"},
 	{"timeout", 0, FLAG_DURATION, "Stop the task after this long (default 24h)"},
+	{"tty", 't', FLAG_BOOL, "Allocate a pseudo-TTY"},
 	{"user", 'u', FLAG_STRING, "Username or UID (format: <name|uid>[:<group|gid>])"},
 	{"with-registry-auth", 0, FLAG_BOOL,
 	 "Send registry authentication details to swarm agents"},
@@ -408,6 +412,7 @@ static const struct flag watch_flags[] = {
 	CONVERGE, \
 	{"force", 0, FLAG_BOOL, "Force update even if no changes require it"}, \
 	{"image", 0, FLAG_STRING, "Service image tag"}, \
+	{"restore-secrets", 0, FLAG_BOOL, "With --rollback, restore the values of secrets too"}, \
 	{"rollback", 0, FLAG_BOOL, "Rollback to previous specification"}
 /* clang-format on */
 

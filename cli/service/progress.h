@@ -36,6 +36,7 @@ struct progress {
 	const struct progress *held_by; /* a dependency whose canaries it waits for, or NULL */
 	struct strs lines; /* the lines to show: "overall progress: ...", "1/3: ...", ... */
 	bool has_route;
+	char *loop_task; /* the last failed task when a crash loop was first seen, or NULL */
 	/* What progress_notice() has printed, and since when it has seen a probe fail. */
 	char *crashed; /* the ID of a task */
 	struct strs obstacles;
@@ -46,6 +47,7 @@ struct progress {
 /* The changes that one command has made. */
 struct progress_set {
 	LIST_OF(struct progress) all;
+	bool stack_changed; /* the stack's request has created or updated a service */
 };
 
 /* The least default for --converge-deadline. It exceeds the default deadline of one task (5m). */
@@ -85,7 +87,7 @@ void progress_set_done(struct progress_set *set);
 
 /*
  * Polls the services, and prints the progress of one after the other. Returns the exit status: 0
- * once all have converged, or 1 as soon as one fails. SIGINT ends the wait with 0, and the
+ * once all have converged, or 1 as soon as one fails. SIGINT ends the wait with 130, and the
  * operation continues in the background.
  */
 int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o);
@@ -103,6 +105,11 @@ void progress_report(struct cli *c, const struct progress *p);
  */
 bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
 		     const struct list_task_view *tasks, int64_t now_ns);
+/*
+ * Revises the success of an unchanged service whose tasks keep failing. If `judge`, it waits until
+ * one is stable, and fails if another crashes first. Otherwise it only withdraws "converged".
+ */
+void progress_crash_loop_check(struct cli *c, struct progress *p, bool judge);
 /* Prints the URLs at which the HTTP proxy serves the services. A failure prints nothing. */
 void progress_urls_print(struct cli *c, const struct progress_set *set);
 /* Warns about each service whose requests mostly fail. */

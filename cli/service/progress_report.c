@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/container/demux.h"
+#include "cli/message.h"
 #include "cli/service/failure_words.h"
 #include "cli/service/names.h"
 #include "cli/service/progress.h"
@@ -123,12 +124,12 @@ void progress_report(struct cli *c, const struct progress *p)
 	const struct deployment *d = v->failed ? v->failed : &none;
 	const char *id = d->task ? d->task : p->result == VERDICT_SUPERSEDED ? NULL : v->task;
 	auto_free char *words = failure_words(v->message, d);
-	auto_free char *name = text_plain(p->name, ""), *message = text_plain(words, "");
+	auto_free char *name = text_plain(p->name, "");
 	struct task_view task = {0};
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
 
-	(void)fprintf(c->err, "%s: %s\n", name, message);
+	cli_message(c, "%s: %s", name, words);
 	path_add(&path, "/tasks/%", str_or_empty(id));
 	if (id)
 		(void)call_get(c, buf_text(&path), &task_view_table, &task, &e);
@@ -139,10 +140,10 @@ void progress_report(struct cli *c, const struct progress *p)
 	report_task(c, p, d, &task);
 	table_done(&task_view_table, &task);
 	if (p->result == VERDICT_STALLED)
-		(void)fprintf(c->err,
-			      "The update continues in the background: use `shoal service ps %s` "
-			      "to check progress.\n",
-			      name);
+		cli_message(c,
+			    "The update continues in the background: use `shoal service ps %s` "
+			    "to check progress.",
+			    name);
 }
 
 /* ---- While waiting ---- */
@@ -164,10 +165,9 @@ static void notice_print(struct cli *c, const struct progress *p, const struct t
 			 const char *what)
 {
 	auto_free char *line = xasprintf("%s: task %s %s", p->name, t->id, what);
-	auto_free char *plain = text_plain(line, "");
 	const char *output = str_or_empty(t->status.container->health_output);
 
-	(void)fprintf(c->err, "%s\n", plain);
+	cli_message(c, "%s", line);
 	if (!task_route_obstacle(&t->status))
 		progress_quote(c->err, "Probe output:", output, strlen(output));
 }
@@ -237,16 +237,15 @@ static void route_urls_print(struct cli *c, const struct progress *p, const json
 		LIST_EACH (host, &v.hosts) {
 			auto_free char *line =
 				xasprintf("%s: %s", p->name, str_or_empty(host->url));
-			auto_free char *plain = text_plain(line, "");
 
 			if (!host->redirect)
-				(void)fprintf(c->err, "%s\n", plain);
+				cli_message(c, "%s", line);
 		}
 	table_done(&route_view_table, &v);
 }
 
-/* A deployment checks that the proxy reaches the tasks, but not what they respond. */
-static void route_failure_warn(struct cli *c, const struct progress *p)
+/* Returns the service's problem with this code, or NULL, also on failure. The caller frees it. */
+static json_t *problem_find(struct cli *c, const struct progress *p, const char *code)
 {
 	json_auto_t *list = NULL;
 	auto_buf path = CALL_PATH;
@@ -255,19 +254,46 @@ static void route_failure_warn(struct cli *c, const struct progress *p)
 
 	path_add(&path, "/problems?service=%", p->id);
 	if (call_json(c, buf_text(&path), 0, &list, &e) < 0)
-		return;
+		return NULL;
 	problems = view_at(list, "Problems");
-	for (size_t i = 0; i < json_array_size(problems); i++) {
-		const json_t *problem = json_array_get(problems, i);
-		auto_free char *title = text_plain(view_text(problem, "Title"), "");
-		auto_free char *message = text_plain(view_text(problem, "Message"), "");
+	for (size_t i = 0; i < json_array_size(problems); i++)
+		if (strcmp(view_text(json_array_get(problems, i), "Code"), code) == 0)
+			return json_incref(json_array_get(problems, i));
+	return NULL;
+}
 
-		if (strcmp(view_text(problem, "Code"), "route-failing") == 0)
-			(void)fprintf(c->err,
-				      "warning: %s. %s This may date from before the change: check "
-				      "`shoal status` in a minute.\n",
-				      title, message);
+void progress_crash_loop_check(struct cli *c, struct progress *p, bool judge)
+{
+	json_auto_t *problem = problem_find(c, p, "tasks-failing");
+	const char *task;
+	char **last;
+
+	if (!problem || !p->lines.n)
+		return;
+	last = &p->lines.v[p->lines.n - 1];
+	if (!judge || strcmp(view_text(problem, "Severity"), "critical") != 0) {
+		str_set(last, "not verified: its tasks have failed repeatedly; see `shoal status`");
+		return;
 	}
+	task = view_text(problem, "TaskID");
+	if (!p->loop_task)
+		p->loop_task = xstrdup(task);
+	p->result = strcmp(p->loop_task, task) == 0 ? VERDICT_WAIT : VERDICT_FAILED;
+	str_set(last, "verify: Tasks keep failing, so waiting for a stable one");
+	str_set(&p->verdict.task, task);
+	str_set(&p->verdict.message, "service has not converged: its tasks keep failing");
+}
+
+/* A deployment checks that the proxy reaches the tasks, but not what they respond. */
+static void route_failure_warn(struct cli *c, const struct progress *p)
+{
+	json_auto_t *problem = problem_find(c, p, "route-failing");
+
+	if (problem)
+		cli_message(c,
+			    "warning: %s. %s This may date from before the change: check "
+			    "`shoal status` in a minute.",
+			    view_text(problem, "Title"), view_text(problem, "Message"));
 }
 
 void progress_urls_print(struct cli *c, const struct progress_set *set)

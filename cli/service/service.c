@@ -8,6 +8,7 @@
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/image/credentials.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
@@ -17,7 +18,7 @@
 static void service_warn(struct cli *c, const struct strs *warnings)
 {
 	STRS_EACH (text, warnings)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 }
 
 static int service_create(struct cli *c, const struct flags *f, struct progress_set *made,
@@ -60,8 +61,9 @@ int cli_service_create(struct cli *c, const struct flags *f)
 }
 
 int service_put(struct cli *c, const struct service_view *s, const struct buf *body,
-		const char *rollback, const char *check, struct err *e)
+		const char *rollback, const struct flags *f, struct err *e)
 {
+	const char *check = f ? flag_text(f, "check-index") : NULL;
 	auto_free char *version = xasprintf("%" PRIu64, s->s.o.version.index);
 	auto_buf path = CALL_PATH;
 	struct id_view answer = {0};
@@ -75,16 +77,18 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 		path_query(&path, "registryAuthFrom", "spec");
 	if (check)
 		path_query(&path, "check", check);
+	if (f && flag_true(f, "restore-secrets"))
+		path_query(&path, "restore-secrets", "1");
 	rc = call_read(c, "POST", buf_text(&path), body, &id_view_table, &answer, e);
 	if (rc == 0)
 		service_warn(c, &answer.warnings);
 	table_done(&id_view_table, &answer);
 	if (rc == 0 || !refusal_is(c, e, REFUSAL_NO_GOOD_VERSION))
 		return rc;
-	(void)fprintf(c->err, "warning: this daemon knows no last good version, so the service "
-			      "returns to its previous specification\n");
+	cli_message(c, "warning: this daemon knows no last good version, so the service "
+		       "returns to its previous specification");
 	*e = (struct err)ERR_INIT;
-	return service_put(c, s, body, "previous", check, e);
+	return service_put(c, s, body, "previous", f, e);
 }
 
 /* bind */
@@ -195,7 +199,7 @@ static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 	CLEANUP(progress_set_done) struct progress_set made = {0};
 	struct progress_options options = progress_options_of(f);
 	struct err e = ERR_INIT;
-	int status = 0;
+	int status = 0, waited;
 
 	for (size_t i = 0; i < f->n_args; i++)
 		if (goal_parse(f->args[i], &goals[i], &e) < 0)
@@ -207,7 +211,8 @@ static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 			(void)fprintf(c->out, "%s scaled to %" PRIu64 "\n", goals[i].name,
 				      goals[i].replicas);
 	}
-	return progress_wait(c, &made, &options) | status;
+	waited = progress_wait(c, &made, &options);
+	return status ? status : waited;
 }
 
 int cli_service_scale(struct cli *c, const struct flags *f)

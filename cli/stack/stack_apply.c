@@ -8,13 +8,17 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
+#include "cli/message.h"
 #include "cli/service/progress.h"
 #include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
+#include "model/service/stack_image.h"
 #include "model/service/volume_mark.h"
 #include "model/value/labels.h"
+#include "model/wire/plan.h"
 
 #define T struct stack_item_spec
 static const struct field stack_item_spec_fields[] = {FIELD_STR(T, 0, name, "Name", 0)};
@@ -77,7 +81,7 @@ static int apply_create(struct cli *c, const char *pattern, const struct table *
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, &made, e);
 	STRS_EACH (text, &made.warnings)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 	if (rc == 0 && ret_id)
 		*ret_id = TAKE_PTR(made.id);
 	table_done(&id_view_table, &made);
@@ -108,15 +112,32 @@ int stack_external_check(struct cli *c, const char *name, struct err *e)
 	return rc;
 }
 
-static int network_ensure(struct cli *c, const struct network_spec *spec, struct err *e)
+/* Has the managers compare an existing network with `spec`. A daemon without plans cannot. */
+static int network_compare(struct cli *c, struct network_spec *spec, struct err *e)
+{
+	const struct plan_request request = {.networks = {.v = spec, .n = 1}};
+	auto_buf path = CALL_PATH;
+	auto_buf body = BUF_INIT(0);
+	struct err why = ERR_INIT;
+	int rc = call_body(&plan_request_table, &request, &body, e);
+
+	path_add(&path, "/plan");
+	if (rc == 0 && call_do(c, "POST", buf_text(&path), &body, &why) == -EREMOTEIO)
+		return err_set(e, -EINVAL, "%s", err_text(&why));
+	return rc;
+}
+
+static int network_ensure(struct cli *c, struct network_spec *spec, struct err *e)
 {
 	struct stack_item item = {0};
 	int rc = item_find(c, "networks", spec->name, &item, e);
 
 	table_done(&stack_item_table, &item);
 	if (rc <= 0)
-		return rc;
+		return rc < 0 ? rc : network_compare(c, spec, e);
 	(void)fprintf(c->out, "Creating network %s\n", spec->name);
+	if (!spec->driver)
+		spec->driver = xstrdup("overlay");
 	rc = apply_create(c, "/networks/create", &network_spec_table, spec, NULL, e);
 	return rc < 0 ? err_wrap(e, "failed to create network %s", spec->name) : 0;
 }
@@ -289,6 +310,8 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 {
 	struct list_service_view all = {0};
 	bool always = !when || strcmp(when, "always") == 0;
+	struct err why = ERR_INIT;
+	int rc = 0;
 
 	if (!always && strcmp(when, "never") == 0)
 		return 0;
@@ -296,19 +319,23 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 		return err_set(e, -EINVAL,
 			       "--resolve-image must be always, changed or never, not \"%s\"",
 			       when);
-	if (!always && stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
+	if (stack_get(c, "services", s->name, &list_service_view_table, &all, e) < 0)
 		return e->code;
 	LIST_EACH (spec, &s->services) {
 		const struct service_view *was = stack_listed_service(&all, spec->name);
 		const char *image = was ? strmap_get(&was->s.spec.labels, STACK_IMAGE_LABEL) : NULL;
 
-		if (stack_builds_image(s, spec->task.container->image))
+		if (rc < 0 || stack_builds_image(s, spec->task.container->image) ||
+		    (!always && str_same(image, spec->task.container->image)))
 			continue;
-		if (!image || strcmp(image, spec->task.container->image) != 0)
+		if (!was || !stack_image_keeps_digest(&was->s.spec, spec->task.container->image))
 			service_image_pin(c, &spec->task);
+		else if (service_image_pin_strictly(c, &spec->task, &why) < 0)
+			rc = err_set(e, -EIO, STACK_IMAGE_UNCHECKED, image, spec->name,
+				     "--resolve-image=changed", err_text(&why));
 	}
 	table_done(&list_service_view_table, &all);
-	return 0;
+	return rc;
 }
 
 /* Updates a service with rerun=false, so that a redeploy does not run an unchanged job again. */
@@ -325,7 +352,7 @@ static int apply_service_update(struct cli *c, const struct service_view *was,
 	path_query(&path, "rerun", "false");
 	rc = call_read(c, "POST", buf_text(&path), body, &id_view_table, &answer, e);
 	STRS_EACH (text, &answer.warnings)
-		(void)fprintf(c->err, "%s\n", text);
+		cli_message(c, "%s", text);
 	table_done(&id_view_table, &answer);
 	return rc;
 }
@@ -433,9 +460,12 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 	return 0;
 }
 
-/* Removes the stack's services that are no longer in its files. */
-static int services_prune(struct cli *c, const struct stack *s, const struct list_service_view *all,
-			  struct err *e)
+/*
+ * Removes the stack's services that its files lack. That needs --prune, because only the managers
+ * know which of them these files have dropped.
+ */
+static int services_prune(struct cli *c, const struct flags *f, const struct stack *s,
+			  const struct list_service_view *all, struct err *e)
 {
 	int rc = 0;
 
@@ -445,7 +475,13 @@ static int services_prune(struct cli *c, const struct stack *s, const struct lis
 
 		LIST_EACH (spec, &s->services)
 			kept |= v->s.spec.name && strcmp(spec->name, v->s.spec.name) == 0;
-		if (kept || rc < 0)
+		if (!kept && !flag_is_set(f, "prune"))
+			cli_message(
+				c,
+				"warning: service %s keeps running, although these files lack it; "
+				"deploy with --prune to remove it",
+				v->s.spec.name);
+		if (kept || rc < 0 || !flag_true(f, "prune"))
 			continue;
 		(void)fprintf(c->out, "Removing service %s\n", v->s.spec.name);
 		path_add(&path, "/services/%", v->s.o.id);
@@ -454,16 +490,16 @@ static int services_prune(struct cli *c, const struct stack *s, const struct lis
 	return rc;
 }
 
-int stack_apply(struct cli *c, struct stack *s, bool prune, bool logins,
+int stack_apply(struct cli *c, const struct flags *f, struct stack *s,
 		struct progress_set *ret_services, struct err *e)
 {
 	struct list_service_view all = {0};
 	struct strs changed = {0};
-	const struct apply_services to = {&all, &changed, logins};
+	const struct apply_services to = {&all, &changed, flag_true(f, "with-registry-auth")};
 	int rc = stack_get(c, "services", s->name, &list_service_view_table, &all, e);
 
-	if (rc == 0 && prune)
-		rc = services_prune(c, s, &all, e);
+	if (rc == 0)
+		rc = services_prune(c, f, s, &all, e);
 	if (rc == 0)
 		rc = networks_ensure(c, s, e);
 	if (rc == 0)

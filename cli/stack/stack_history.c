@@ -14,6 +14,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
+#include "cli/message.h"
 #include "cli/stack/stack_follow.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
@@ -40,7 +41,7 @@ struct stored_view {
 	char *author, *result, *message;
 	struct task_failure *failure;
 	struct person *person;
-	bool automatic, rolling_back;
+	bool current, automatic, rolling_back;
 	struct stack_commit commit;
 	struct compose_source source;
 	struct strs unexpressed, services;
@@ -57,6 +58,7 @@ static const struct field stored_view_fields[] = {
 	FIELD_STR(T, 0, result, "Result", 0),
 	FIELD_STR(T, 0, message, "Message", 0),
 	FIELD_PTR(T, 0, failure, "Failure", 0, task_failure),
+	FIELD_BOOL(T, 0, current, "Current", 0),
 	FIELD_BOOL(T, 0, automatic, "Automatic", 0),
 	FIELD_BOOL(T, 0, rolling_back, "RollingBack", 0),
 	FIELD_OBJ(T, 0, commit, "Commit", 0, stack_commit),
@@ -84,8 +86,8 @@ static const struct column history_columns[] = {
 	{"Caller", "CALLER", false},   PERSON_COLUMNS,
 };
 
-/* A commit without a version of its own has the number 0. */
-static void history_row_add(struct listing *l, const struct stored_view *v)
+/* A commit without a version of its own has the number 0. `latest` is the highest number. */
+static void history_row_add(struct listing *l, const struct stored_view *v, uint64_t latest)
 {
 	auto_buf note = BUF_INIT(LIMIT_HTTP_ANSWER);
 	json_t *row = listing_row(l);
@@ -115,7 +117,11 @@ static void history_row_add(struct listing *l, const struct stored_view *v)
 		(void)buf_adds(&note,
 			       str_or_empty(v->message ? task_failure_text(v->failure, v->message)
 						       : v->commit.subject));
-	cell_take(row, "Note", text_cut(buf_text(&note), NOTE_WIDTH));
+	if (v->current && v->version != latest)
+		cell_format(row, "Note", "current again%s%.*s", note.len ? "; " : "", NOTE_WIDTH,
+			    buf_text(&note));
+	else
+		cell_take(row, "Note", text_cut(buf_text(&note), NOTE_WIDTH));
 }
 
 /* Adds the commits from `*next` on that are newer than `after`, and have created no version. */
@@ -127,11 +133,13 @@ static void history_commits_add(struct listing *l, const struct follow_views *fo
 			const struct commit_view *at = &v->commits.v[*next];
 
 			if (!at->version)
-				history_row_add(l, &(struct stored_view){.created = at->at,
-									 .result = at->result,
-									 .message = at->message,
-									 .failure = at->failure,
-									 .commit = at->commit});
+				history_row_add(l,
+						&(struct stored_view){.created = at->at,
+								      .result = at->result,
+								      .message = at->message,
+								      .failure = at->failure,
+								      .commit = at->commit},
+						0);
 		}
 }
 
@@ -158,17 +166,16 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 	if (!flag_true(f, "quiet") && !filters->n &&
 	    stack_follows_get(c, f->args[0], &follows, &e) < 0 &&
 	    e.code != -ENOENT) /* an older daemon lacks the route */
-		(void)fprintf(c->err, "warning: commits without a version may be missing: %s\n",
-			      err_text(&e));
+		cli_message(c, "warning: commits without a version may be missing: %s",
+			    err_text(&e));
 	if (!all.list.n && !follows.list.n && !filters->n)
-		(void)fprintf(c->err,
-			      "The stack %s has no versions; `shoal stack deploy` records them.\n",
-			      f->args[0]);
+		cli_message(c, "The stack %s has no versions; `shoal stack deploy` records them.",
+			    f->args[0]);
 	person_filter_hint(c, f, all.list.n);
 	listing_init(&l, history_columns, ARRAY_LEN(history_columns), "Version");
 	LIST_EACH (v, &all.list) {
 		history_commits_add(&l, &follows, &next, v->created);
-		history_row_add(&l, v);
+		history_row_add(&l, v, all.list.v[0].version);
 	}
 	history_commits_add(&l, &follows, &next, 0);
 	status = listing_print(c, &l, f);
@@ -205,12 +212,9 @@ int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
 			return cli_fail(c, &e);
 		(void)poll(NULL, 0, waits ? PROGRESS_POLL_MS : 0);
 	}
-	if (message) {
-		auto_free char *text = text_plain(message, "");
-
-		(void)fprintf(c->err, "Version %" PRIu64 " of stack %s has failed: %s\n", version,
-			      stack, text);
-	}
+	if (message)
+		cli_message(c, "Version %" PRIu64 " of stack %s has failed: %s", version, stack,
+			    message);
 	return message != NULL;
 }
 
@@ -280,7 +284,7 @@ static void command_print(FILE *out, const char *stack, const struct compose_sou
 		word_print(out, " -c ", s->compose_files.v[i]);
 	STRS_EACH (profile, &s->profiles)
 		word_print(out, " --profile ", profile);
-	(void)fputs(s->shipped.n ? " --ship-files" : "", out);
+	(void)fputs(s->shipped.n && (s->ship_files || !s->directory) ? " --ship-files" : "", out);
 	word_print(out, s->built ? " --build " : " ", stack);
 	(void)fputc('\n', out);
 }
@@ -341,30 +345,23 @@ static void export_explain(struct cli *c, const char *stack, const struct compos
 
 static void export_warn(struct cli *c, const struct stored_view *v)
 {
-	STRS_EACH (what, &v->unexpressed) {
-		auto_free char *text = text_plain(what, "");
-
-		(void)fprintf(c->err, "warning: the file cannot express %s\n", text);
-	}
-	LIST_EACH (shipped, &v->source.shipped) {
-		auto_free char *path = text_plain(shipped->key, "");
-
-		(void)fprintf(c->err, "warning: %s is shipped, so the export lacks its content\n",
-			      path);
-	}
+	STRS_EACH (what, &v->unexpressed)
+		cli_message(c, "warning: the file cannot express %s", what);
+	LIST_EACH (shipped, &v->source.shipped)
+		cli_message(c, "warning: %s is shipped, so the export lacks its content",
+			    shipped->key);
 	if (v->generated)
 		return;
 	LIST_EACH (d, &v->drift)
 		if (d->network || d->volume)
-			(void)fprintf(c->err,
-				      "warning: the %s %s has other settings than the source\n",
-				      d->network ? "network" : "volume",
-				      d->network ? d->network : d->volume);
+			cli_message(c, "warning: the %s %s has other settings than the source",
+				    d->network ? "network" : "volume",
+				    d->network ? d->network : d->volume);
 		else
-			(void)fprintf(c->err,
-				      "warning: the service %s differs from the source (%s); "
-				      "--generate exports what is running\n",
-				      str_or_empty(d->service), str_or_empty(d->state));
+			cli_message(c,
+				    "warning: the service %s differs from the source (%s); "
+				    "--generate exports what is running",
+				    str_or_empty(d->service), str_or_empty(d->state));
 }
 
 static int export_write(struct cli *c, const struct flags *f, const struct compose_source *s,
@@ -377,7 +374,7 @@ static int export_write(struct cli *c, const struct flags *f, const struct compo
 	if (!text)
 		return err_set(e, -ENOENT,
 			       "cannot export %s: the source of this version is not stored, or "
-			       "your role may not read it",
+			       "your role may not read it; --generate writes one from its services",
 			       f->args[0]);
 	if (flag_is_set(f, "output")) {
 		if (export_directory(flag_text(f, "output"), s, e) < 0)
@@ -390,9 +387,9 @@ static int export_write(struct cli *c, const struct flags *f, const struct compo
 			return err_set(e, -EMSGSIZE, "cannot print the source: it is too large");
 		text = buf_text(&json);
 	} else if (s->files.n + s->binary_files.n + s->variables.n + s->profiles.n > 1) {
-		(void)fputs("warning: the stack has further files, variables or profiles; --output "
-			    "DIRECTORY exports them too\n",
-			    c->err);
+		cli_message(c,
+			    "warning: the stack has further files, variables or profiles; --output "
+			    "DIRECTORY exports them too");
 	}
 	plain = isatty(fileno(c->out)) ? text_plain_lines(text) : NULL;
 	(void)fputs(plain ? plain : text, c->out);
@@ -404,8 +401,6 @@ static int export_get(struct cli *c, const struct flags *f, struct stored_list *
 	bool versioned = flag_is_set(f, "version");
 	auto_buf path = CALL_PATH;
 
-	if (versioned && flag_true(f, "generate"))
-		return err_set(e, -EINVAL, "--version and --generate cannot be combined");
 	if (flag_is_set(f, "format") &&
 	    (flag_is_set(f, "output") || strcmp(flag_text(f, "format"), "json") != 0))
 		return err_set(e, -EINVAL,

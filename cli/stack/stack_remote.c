@@ -12,10 +12,12 @@
 #include "base/limits/daemon.h"
 #include "base/text/utf8.h"
 #include "cli/call.h"
+#include "cli/message.h"
 #include "cli/refusal.h"
 #include "model/compose/source.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
+#include "cli/service/plan.h"
 #include "cli/text.h"
 #include "model/value/labels.h"
 
@@ -46,6 +48,7 @@ struct remote_result {
 	uint64_t version, restores;
 	LIST_OF(struct remote_object) objects;
 	LIST_OF(struct compose_message) errors, warnings;
+	struct plan_report *plan; /* of a dry run */
 };
 #define T struct remote_result
 static const struct field remote_result_fields[] = {
@@ -54,6 +57,7 @@ static const struct field remote_result_fields[] = {
 	FIELD_LIST(T, 0, objects, "Objects", 0, remote_object),
 	FIELD_LIST(T, 0, errors, "Errors", 0, compose_message),
 	FIELD_LIST(T, 0, warnings, "Warnings", 0, compose_message),
+	FIELD_PTR(T, 0, plan, "Plan", 0, plan_report),
 };
 #undef T
 static TABLE_DEFINE(remote_result, remote_result_fields);
@@ -93,10 +97,10 @@ static void message_print(struct cli *c, const char *prefix, const struct compos
 	auto_free char *text = text_plain_lines(str_or_empty(m->message));
 
 	if (*file)
-		(void)fprintf(c->err, "%s%s:%" PRIu32 ":%" PRIu32 ": %s\n", prefix, file, m->line,
-			      m->column, text);
+		cli_message_lines(c, "%s%s:%" PRIu32 ":%" PRIu32 ": %s", prefix, file, m->line,
+				  m->column, text);
 	else
-		(void)fprintf(c->err, "%s%s\n", prefix, text);
+		cli_message_lines(c, "%s%s", prefix, text);
 }
 
 static bool object_is(const struct remote_object *o, const char *kind, const char *action)
@@ -147,6 +151,7 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 					  was ? &was->s : NULL, sent);
 
 	verdict_begin_stack(&p->verdict, was ? &was->s : NULL, object_is(o, NULL, "none"));
+	set->stack_changed |= !object_is(o, NULL, "none");
 	p->verdict.idle = o->idle;
 	if (o->previous_version) /* the service may have changed since `was` was read */
 		p->verdict.before.version = o->previous_version;
@@ -286,10 +291,10 @@ static int deploy_decline(struct cli *c, const struct flags *f, const char *why)
 	}
 	if (!why)
 		return STACK_REMOTE_DECLINED;
-	(void)fprintf(c->err,
-		      "warning: the stack is deployed one object at a time, and gets no version, "
-		      "because %s\n",
-		      why);
+	cli_message(c,
+		    "warning: the stack is deployed one object at a time, and gets no version, "
+		    "because %s",
+		    why);
 	return STACK_REMOTE_DECLINED;
 }
 
@@ -340,7 +345,8 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 	buf_reset(&path);
 	path_add(&path, "/stacks/%", s->name);
 	path_query(&path, "resolve-image", "never");
-	path_query(&path, "prune", flag_true(f, "prune") ? "1" : "0");
+	if (flag_is_set(f, "prune"))
+		path_query(&path, "prune", flag_true(f, "prune") ? "1" : "0");
 	if (flag_true(f, "rollback-on-failure"))
 		path_query(&path, "rollback-on-failure", "1");
 	if (flag_is_set(f, "expires"))
@@ -385,6 +391,22 @@ bool stack_service_is_awaited(const struct list_service_view *all, const char *n
 	return false;
 }
 
+/* Prints what the rollback would do. The plan has the services, and the result the other objects.
+ */
+static void rollback_plan_print(struct cli *c, const char *stack, struct remote_result *r)
+{
+	(void)fprintf(c->out, "Stack %s would return to version %" PRIu64 ".\n\n", stack,
+		      r->restores);
+	LIST_EACH (o, &r->objects)
+		if (!object_is(o, "service", NULL) && object_is(o, NULL, "create"))
+			(void)fprintf(c->out, "The %s %s would be created again.\n\n", o->kind,
+				      o->name);
+	LIST_EACH (m, &r->warnings)
+		if (!strs_has(&r->plan->warnings, str_or_empty(m->message)))
+			strs_add(&r->plan->warnings, str_or_empty(m->message));
+	plan_print(c, r->plan, "shoal stack rollback");
+}
+
 int cli_stack_rollback(struct cli *c, const struct flags *f)
 {
 	const struct progress_options options = progress_options_of(f);
@@ -398,8 +420,19 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 
 	path_add(&path, "/stacks/%/rollback", f->args[0]);
 	stack_number_query(&path, f, "to", "version");
+	stack_number_query(&path, f, "check-index", "check");
+	if (flag_true(f, "restore-secrets"))
+		path_query(&path, "restore-secrets", "1");
+	if (flag_true(f, "dry-run"))
+		path_query(&path, "dry-run", "1");
 	if (rc == 0)
 		rc = remote_send(c, "POST", &path, NULL, &r, &e);
+	if (rc == 0 && r.plan) {
+		rollback_plan_print(c, f->args[0], &r);
+		table_done(&remote_result_table, &r);
+		table_done(&list_service_view_table, &before);
+		return 0;
+	}
 	status = rc == 0 || r.errors.n ? result_print(c, &r, &(struct strs){0})
 				       : stack_remote_fail(c, &e);
 	if (status == 0 && !options.detach &&

@@ -3,16 +3,16 @@
  *
  * The URL and the key are secrets, so neither is an argument, which other users could read.
  */
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/env_file.h"
+#include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/views.h"
 
@@ -20,19 +20,14 @@
 #define POLL_MS 100
 #define WAIT_MS (3 * LIMIT_WEBHOOK_TIMEOUT * LIMIT_WEBHOOK_PERIOD_MS)
 
-/* Reads the key from `file` without its final line ending, or generates one if `file` is NULL. */
+/* Reads the key from `file`, or generates one if `file` is NULL. */
 static int webhook_key_get(const char *file, struct buf *ret, struct err *e)
 {
 	char hex[2 * KEY_BYTES + 1];
 	uint8_t bytes[KEY_BYTES];
 
-	if (file) {
-		int rc = file_read_at(AT_FDCWD, file, ret);
-
-		while (ret->len && strchr("\r\n", ret->p[ret->len - 1]))
-			buf_cut(ret, ret->len - 1);
-		return rc < 0 ? err_code(e, rc, "cannot read the key from %s", file) : 0;
-	}
+	if (file)
+		return value_file_read(file, ret, e);
 	random_bytes(bytes, sizeof bytes);
 	hex_encode(bytes, sizeof bytes, hex);
 	(void)buf_adds(ret, hex);
@@ -44,12 +39,12 @@ static int webhook_key_get(const char *file, struct buf *ret, struct err *e)
 static int webhook_send(struct cli *c, const char *path, const struct buf *key, struct err *e)
 {
 	struct cli terminal = {.out = c->err}; /* standard output is for the key */
-	char *url = isatty(STDIN_FILENO) ? prompt_hidden(&terminal, "URL: ") : prompt_read(false);
-	json_auto_t *body = json_pack("{s:s,s:s%}", "URL", url, "Key", buf_text(key), key->len);
+	json_auto_t *body = NULL;
+	auto_buf url = {0};
 
-	mem_burn(url, strlen(url));
-	if (!body)
-		return err_set(e, -EINVAL, "cannot set the webhook: its URL and key must be text");
+	if (prompt_value(&terminal, "URL: ", &url, e) < 0)
+		return e->code;
+	body = json_pack("{s:s,s:s}", "URL", buf_text(&url), "Key", buf_text(key));
 	return call_post_json(c, path, body, NULL, e);
 }
 
@@ -81,8 +76,7 @@ int cli_webhook_set(struct cli *c, const struct flags *f)
 	if (webhook_key_get(file, &key, &e) < 0 || webhook_send(c, buf_text(&path), &key, &e) < 0)
 		return cli_fail(c, &e);
 	if (!file) {
-		(void)fputs("Messages are signed with this key, which is not shown again:\n",
-			    c->err);
+		cli_message(c, "Messages are signed with this key, which is not shown again:");
 		(void)fprintf(c->out, "%s\n", buf_text(&key));
 		(void)fflush(c->out);
 	}
@@ -91,7 +85,7 @@ int cli_webhook_set(struct cli *c, const struct flags *f)
 			       "the webhook is set, but its test message failed and is retried");
 		return cli_fail(c, &e);
 	}
-	(void)fputs("The receiver has accepted a test message.\n", c->err);
+	cli_message(c, "The receiver has accepted a test message.");
 	return 0;
 }
 

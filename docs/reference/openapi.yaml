@@ -111,6 +111,7 @@ paths:
         - $ref: "#/components/parameters/Service"
         - $ref: "#/components/parameters/ServiceVersion"
         - $ref: "#/components/parameters/ServiceRollback"
+        - $ref: "#/components/parameters/RestoreSecrets"
         - $ref: "#/components/parameters/RegistryAuth"
         - $ref: "#/components/parameters/PlanIndex"
         - name: registryAuthFrom
@@ -227,6 +228,7 @@ paths:
         - $ref: "#/components/parameters/Service"
         - $ref: "#/components/parameters/ServiceVersion"
         - $ref: "#/components/parameters/ServiceRollback"
+        - $ref: "#/components/parameters/RestoreSecrets"
       requestBody:
         content:
           application/json:
@@ -375,7 +377,12 @@ paths:
           in: header
           description: Credentials for the registry that their `serveraddress` names.
           schema: {type: string}
-        - {name: prune, in: query, description: Removes the services that the source lacks., schema: {type: boolean}}
+        - name: prune
+          in: query
+          description: >-
+            True removes all services that the source lacks, and false none. Without it, only those are removed that the same
+            Compose files defined earlier.
+          schema: {type: boolean}
         - {name: rotate, in: query, description: Rotates changed secrets and configs that lack the label `shoal.rotate`., schema: {type: boolean}}
         - name: rollback-on-failure
           in: query
@@ -457,6 +464,7 @@ paths:
           in: query
           description: Returns only this version, with its source unless the caller has the role `read`.
           schema: {type: integer, format: int64}
+        - {name: generate, in: query, description: Generates that source from the version's services., schema: {type: boolean}}
       responses:
         "200":
           description: The versions, newest first.
@@ -479,7 +487,8 @@ paths:
         - $ref: "#/components/parameters/Heartbeat"
         - $ref: "#/components/parameters/StackProgress"
         - $ref: "#/components/parameters/StackTimeout"
-        - {name: version, in: query, description: By default the last good one., schema: {type: integer, format: int64}}
+        - $ref: "#/components/parameters/RestoreSecrets"
+        - {name: version, in: query, description: By default the last good one. Required if there is none or the stack has already been rolled back., schema: {type: integer, format: int64}}
       responses:
         "200": {$ref: "#/components/responses/StackChanged"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -735,6 +744,41 @@ paths:
                 User: {type: string}
                 Dir: {type: string}
                 Timeout: {type: integer, format: int64, description: In nanoseconds. The default is 24 hours.}
+      responses:
+        "201":
+          description: The job was created.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/run/attached:
+    post:
+      operationId: ServiceRunAttached
+      summary: Run one task with a service's settings and a client's streams
+      description: |
+        Works like `POST /services/{id}/run`, but the task has no log, and waits for up to a minute in the state
+        `starting`. Attach to it then with `POST /tasks/{id}/exec` and an empty `Cmd`, which needs the same token but no
+        grant. The stream of `POST /exec/{id}/start` has an empty frame of type 0 once the command has read its first
+        input, up to 4,096 bytes. **The output is complete only if an empty frame of type 1 ends it.**
+      parameters:
+        - $ref: "#/components/parameters/Service"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The members of `POST /services/{id}/run`, and these.
+              additionalProperties: true
+              properties:
+                Tty: {type: boolean, description: The command gets a terminal and is stopped if its client disconnects.}
+                OpenStdin: {type: boolean, description: The command gets the client's input.}
       responses:
         "201":
           description: The job was created.
@@ -2504,6 +2548,11 @@ components:
       required: true
       description: The service's current `Version.Index`.
       schema: {type: integer, format: int64}
+    RestoreSecrets:
+      name: restore-secrets
+      in: query
+      description: A rollback restores the version's values of secrets, instead of keeping the current ones. It is refused if one is no longer stored.
+      schema: {type: boolean}
     ServiceRollback:
       name: rollback
       in: query
@@ -2672,7 +2721,7 @@ components:
         X-Shoal-Error:
           description: >-
             A code that stays when the message is reworded: no-route, outdated, not-manager, unauthenticated,
-            compose-reader or logs-unsure. Other errors have none.
+            compose-reader, logs-unsure or wrong-password. Other errors have none.
           schema: {type: string}
       content:
         application/json:
@@ -3095,6 +3144,13 @@ components:
         Secrets: {type: array, items: {type: string}, description: Names of secrets to treat as existing.}
         Configs: {type: array, items: {type: string}, description: Names of configs to treat as existing.}
         Remove: {type: array, items: {type: string}, description: Services to remove.}
+        Origin:
+          type: object
+          description: The files that define `Services`. The plan removes the services that they have dropped, as a deployment would.
+          properties:
+            ComposeFiles: {type: array, items: {type: string}, description: Relative to `Directory`.}
+            Directory: {type: string, description: The absolute directory of the first file.}
+            InactiveServices: {type: array, items: {type: string}, description: The services of inactive profiles.}
         SecretContents:
           type: array
           description: The content of secrets with the label `shoal.rotate`. One that exists and differs is rotated.
@@ -3163,7 +3219,13 @@ components:
             a volume. One that is `empty` or `present` on the node is a host path, as is one that is not listed. One whose files
             are `remote` is refused. A source that an earlier deployment has decided stays what it is.
           additionalProperties: {type: string, enum: [missing, empty, present, remote]}
-        ShipFiles: {type: boolean, description: Relative bind sources are shipped even with a `Directory`.}
+        EarlierSyntax:
+          type: boolean
+          description: >-
+            Variables are read as release 0.4.0 read them, and an unset one is empty. It is set in the sources that this or an earlier
+            release stored, so that they keep their meaning when they are sent back. Each difference from Compose is a warning. A
+            deployment without such a warning stores its source without this member.
+        ShipFiles: {type: boolean, description: "With a `Directory`, writable relative bind sources are shipped too, and missing ones are refused."}
         Shipped:
           type: object
           description: >-
@@ -3261,7 +3323,8 @@ components:
       type: object
       properties:
         Name: {type: string}
-        Version: {type: integer, format: int64}
+        Version: {type: integer, format: int64, description: The current version.}
+        SourceVersion: {type: integer, format: int64, description: "The last deployed version, which `Source` and `Drift` refer to."}
         ETag: {type: string}
         UpdatedAt: {type: string, format: date-time}
         Author: {type: string}
@@ -3289,6 +3352,7 @@ components:
         CreatedAt: {type: string, format: date-time}
         Author: {type: string}
         Person: {$ref: "#/components/schemas/Person"}
+        Current: {type: boolean, description: "Set for the latest version, or for the one that its services have rolled back to."}
         RollbackOf: {type: integer, format: int64, description: The version that a rollback returned to.}
         Automatic: {type: boolean, description: The version is the rollback on failure of the one before it.}
         ChangedServices: {type: array, items: {type: string}, description: Only for a version that updates of single services have made.}
@@ -3298,6 +3362,8 @@ components:
         RollingBack: {type: boolean, description: Its rollback on failure is due or in progress.}
         Commit: {$ref: "#/components/schemas/Commit"}
         Source: {$ref: "#/components/schemas/StackSource"}
+        Generated: {type: boolean, description: The source was generated from the services.}
+        Unexpressed: {type: array, items: {type: string}, description: The settings that a generated source lacks.}
 
     TaskFailure:
       type: object
@@ -3331,7 +3397,7 @@ components:
         Interval: {type: integer, format: int64, description: "Nanoseconds between polls, from 10 s to 24 h. By default 3 minutes."}
         Credential: {type: string, description: The name of a secret.}
         Build: {type: boolean, description: It needs the role admin.}
-        Prune: {type: boolean}
+        Prune: {type: boolean, description: "Without it, a commit removes only the services that it drops."}
         Variables: {type: object, additionalProperties: {type: string}, description: The role read does not get the values.}
         SecretVariables: {type: object, additionalProperties: {type: string}, description: The name of each variable's secret.}
         RegistryLogins:
@@ -3397,6 +3463,7 @@ components:
           items:
             type: object
             properties: {Platform: {type: string}, ID: {type: string}, Digest: {type: string}}
+        StackVersion: {type: integer, format: int64, description: The number of the stack's version that has made it.}
         Missing: {type: array, items: {type: string}, description: What a rollback needs and is gone.}
         ImageAbsent: {type: boolean, description: "This manager lacks the image, but another node may have it."}
         Changes: {type: array, items: {$ref: "#/components/schemas/Change"}, description: From the version before.}
@@ -3596,6 +3663,7 @@ components:
               Zone: {type: string}
               Enabled: {type: boolean, description: The leader updates this zone.}
               Error: {type: string}
+              Warning: {type: string, description: Why visitors may not get the records that the provider has.}
               Names:
                 type: array
                 nullable: true

@@ -119,9 +119,13 @@ static void stack_content_apply(struct stack_change *x)
 	if (x->target || x->request->prune)
 		stack_prune(x);
 	else
-		stack_dropped_services_warn(x);
+		stack_dropped_services_remove(x);
 	stack_resources_apply(x);
 	stack_services_apply(x);
+	stack_addresses_check(x);
+	stack_renames_check(x);
+	if (x->target && !x->request->guarded && !x->result->errors.n)
+		stack_target_check(x);
 	stack_expiry_check(x);
 	stack_repetition_check(x);
 	strs_done(&x->rejecting);
@@ -312,6 +316,7 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 	if (!r->stack)
 		return err_set(e, -EINVAL, "the stack is missing from the request");
 	x.content = &r->stack->content;
+	x.rollback.restores_secrets = r->restore_secrets || r->stack->guarded;
 	rc = stack_request_check(r->stack, e);
 	if (rc == 0 && r->op != CONTROL_STACK_APPLY &&
 	    !stack_has_members(c->view, r->stack->name, NULL) &&

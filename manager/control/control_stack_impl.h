@@ -19,6 +19,9 @@ struct stack_rollback {
 	struct stack_content content;
 	struct strmap spared, substituted; /* the keys are services */
 	bool repeated;                     /* the stack has already been rolled back */
+	bool restores_secrets;   /* it was asked to, or undoes a deployment that has failed */
+	bool keeps_secret;       /* a service keeps another value of a secret than the target has */
+	const char *lost_secret; /* one whose value in `content` is no longer stored, or NULL */
 };
 
 struct stack_change {
@@ -74,13 +77,15 @@ void stack_placeholder_stage(struct stack_change *x, enum object_kind kind, cons
 
 /* Checks the external networks, and applies the networks, secrets and configs of x->content. */
 void stack_resources_apply(struct stack_change *x);
+/* Refuses a deployment whose staged services need more addresses than the stack's networks have. */
+void stack_addresses_check(struct stack_change *x);
 
 /* Removes all members of the stack, and its record. */
 void stack_members_remove(struct stack_change *x);
 /* Removes the services that x->content lacks. A rollback removes only what later versions added. */
 void stack_prune(struct stack_change *x);
-/* Warns once about each service that the files have dropped since the current version. */
-void stack_dropped_services_warn(struct stack_change *x);
+/* Removes the services that the request's files have dropped. Warns once about those that stay. */
+void stack_dropped_services_remove(struct stack_change *x);
 
 /* Returns the stack's service as it was before the request, or NULL. */
 const struct service *stack_service_before(const struct stack_change *x, const char *name);
@@ -91,11 +96,16 @@ void stack_services_apply(struct stack_change *x);
 void stack_protection_inherit(struct stack_change *x, struct service_spec *spec);
 /* Warns about the volumes of pruned services that stay in use with weaker protection. */
 void stack_protection_warn(struct stack_change *x);
+/* Refuses to replace a service under another name if the data in its unnamed volumes stays behind.
+ */
+void stack_renames_check(struct stack_change *x);
 
 /* Sets x->target for a rollback. */
 int stack_target_find(struct stack_change *x, struct err *e);
 /* Sets x->rollback and x->content from x->target. stack_target_done() frees them. */
 void stack_target_take(struct stack_change *x);
+/* Refuses a staged rollback that cannot restore the secrets as asked, or changes nothing. */
+void stack_target_check(struct stack_change *x);
 void stack_target_done(struct stack_change *x);
 /* Returns the pins that a rollback gives to a service of x->content, as a shallow copy. */
 struct image_pins stack_target_pins(const struct stack_change *x, const struct service_spec *spec);

@@ -9,6 +9,8 @@
 #include "manager/access/access.h"
 #include "manager/control/control_follow.h"
 #include "manager/control/control_stack_impl.h"
+#include "manager/rules/stack_amendment.h"
+#include "manager/rules/stack_dropped.h"
 
 /* Removes a member. A network, secret or config that is still in use stays, with a warning. */
 static void stack_member_remove(struct stack_change *x, const struct object *o)
@@ -58,8 +60,10 @@ void stack_prune(struct stack_change *x)
 	const struct store *before = x->control->view;
 	const char *stack = x->request->name;
 	const struct stack_version *v = x->target;
+	struct stack_version *amendment =
+		v && !x->request->guarded ? stack_amendment_new(before, stack) : NULL;
 	auto_strset kept = {0};
-	auto_strset later = {0};
+	struct strset later = {0};
 	const struct service *s;
 	struct store_search w;
 
@@ -72,6 +76,8 @@ void stack_prune(struct stack_change *x)
 	}
 	while (v && (v = stack_version_after(before, stack, v->number)))
 		stack_service_names_add(&v->content, &later);
+	if (amendment)
+		stack_service_names_add(&amendment->content, &later);
 	stack_members_start(&w, before, KIND_SERVICE, stack);
 	while ((s = stack_members_next(&w, stack))) {
 		size_t n = strlen(s->spec.name);
@@ -80,22 +86,31 @@ void stack_prune(struct stack_change *x)
 		    (!x->target || strset_has(&later, s->spec.name, n)))
 			stack_member_remove(x, &s->o);
 	}
+	strset_done(&later); /* it borrows the names */
+	if (amendment)
+		object_free(&amendment->o);
 }
 
-void stack_dropped_services_warn(struct stack_change *x)
+void stack_dropped_services_remove(struct stack_change *x)
 {
 	const struct stack_version *v = stack_version_deployed(x->control->view, x->request->name);
+	CLEANUP(strs_done) struct strs dropped = {0};
 	auto_strset listed = {0};
+	const struct stack_deployment d = {x->request->name, x->request->origin, &listed,
+					   x->request->commit != NULL};
 
 	if (!v)
 		return;
 	stack_service_names_add(x->content, &listed);
+	if (d.origin)
+		stack_dropped_find(x->control->view, &d, &dropped);
+	STRS_EACH (name, &dropped)
+		stack_member_remove(x, &stack_service_before(x, name)->o);
 	LIST_EACH (spec, &v->content.services)
 		if (!strset_has(&listed, spec->name, strlen(spec->name)) &&
-		    stack_service_before(x, spec->name))
+		    !strs_has(&dropped, spec->name) && stack_service_before(x, spec->name))
 			stack_note_add(x, KIND_SERVICE, spec->name, NULL, 0,
-				       "service %s keeps running, although the files or their "
-				       "active profiles "
-				       "no longer have it; deploy with prune to remove it",
+				       "service %s keeps running, although these files or their "
+				       "active profiles lack it; deploy with --prune to remove it",
 				       spec->name);
 }

@@ -134,23 +134,59 @@ const char *removed_task_remember(const struct part *p, const struct data_entry 
 	return known ? known->origin.service : NULL;
 }
 
-/* A reader that asked for a removed service or task must learn that its log was cut short. */
+/*
+ * A reader that asked for a removed service or task must learn that its log was cut short. The logs
+ * of a removed node no longer exist, so a service's log is complete without them.
+ */
 bool removed_part_is_optional(const struct part *p)
 {
+	if (p->removed && p->logs->service)
+		return true;
 	return p->pending.request.archive &&
 	       p->pending.request.tasks.n == (p->logs->options.removed ? 0 : p->discovered);
+}
+
+/* Returns whether a task of the part's removed node may have written any of the requested lines. */
+static bool removed_node_had_lines(const struct part *p)
+{
+	LIST_EACH (at, &p->pending.request.tasks) {
+		const struct task *t = store_task(manager_store(p->logs->manager), at->task);
+
+		if (t && MAX_OF(t->o.updated, t->status.timestamp) >= p->logs->options.since_ns)
+			return true;
+	}
+	return false;
+}
+
+/* Returns whether a follower has already been warned of the tasks on the part's node. */
+static bool node_is_reported(const struct part *p)
+{
+	for (const struct part *other = p->logs->parts; other; other = other->next)
+		if (other != p && other->missing && !other->ended &&
+		    strcmp(other->node, p->node) == 0 && !removed_part_is_optional(other))
+			return true;
+	return false;
 }
 
 void removed_part_on_missing(struct part *p)
 {
 	const struct service_logs *l = p->logs;
 	const struct node *n = store_node(manager_store(l->manager), p->node);
+	bool optional = removed_part_is_optional(p);
 	auto_free char *text = NULL;
 
-	/* Otherwise the end of the stream reports it. */
-	if (!l->ops->warning || !removed_part_is_optional(p))
+	if (!l->ops->warning)
 		return;
-	text = xasprintf("node %s is not available, so lines of removed tasks may be missing",
+	/* The end of the stream reports a required part, but a follower may never reach it. */
+	if (!optional && (!l->options.follow || node_is_reported(p)))
+		return;
+	if (p->removed && !removed_node_had_lines(p))
+		return;
+	text = xasprintf(p->removed ? "node %s was removed, and with it the logs of its tasks"
+			 : optional ? "node %s is not available, so lines of removed tasks may be "
+				      "missing"
+				    : "node %s is not available, so the lines of its tasks are "
+				      "missing until it returns",
 			 n && str_is_set(n->description.hostname) ? n->description.hostname
 								  : p->node);
 	l->ops->warning(l->arg, text);

@@ -11,6 +11,7 @@
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
+#include "model/value/one_off.h"
 #include "model/wire/publish_on.h"
 #include "model/wire/stack_request.h"
 
@@ -24,6 +25,7 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 			PUBLISH_DEFAULT_FEATURE);
 	feature_use_add(u, r->cluster && r->cluster->standby, FEATURE_DATA_DEFAULTS,
 			STANDBY_DEFAULT_FEATURE);
+	feature_use_add(u, r->clear_labels, FEATURE_SAFE_ACCESS, "removing the swarm's last label");
 	feature_use_add(u, r->ca || r->rotate_unlock_key, FEATURE_KEY_ROTATION,
 			"changing the swarm's CA or unlock key");
 	feature_use_add(u, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,
@@ -50,6 +52,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, r->op == CONTROL_PERSON_REMOVE, FEATURE_PEOPLE, "removing a person");
 	feature_use_add(u, r->op == CONTROL_PERSON_READMIT || r->op == CONTROL_TOKENS_CONFIRM,
 			FEATURE_SAFE_ACCESS, "readmitting a person or confirming tokens");
+	feature_use_add(u, r->one_off && r->one_off->attached, FEATURE_ATTACHED_RUN,
+			ATTACHED_RUN_FEATURE);
 	feature_use_add(u, r->kept, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE);
 	feature_use_add(u, r->foreign, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE);
 }
@@ -85,6 +89,11 @@ int leader_level_check(const struct store *s, const char *leader, const struct c
 	    (r->to_good || (r->op == CONTROL_STACK_ROLLBACK && r->stack && !r->stack->to_version)))
 		*ret_warning = "the leader's version of Shoal knows no last good version, so this "
 			       "returns to the previous one, even if that has failed";
+	else if (level < FEATURE_DATA_DEFAULTS &&
+		 (r->rollback || r->to_version || r->op == CONTROL_STACK_ROLLBACK))
+		*ret_warning =
+			"the leader runs an older version of Shoal, so this may restore earlier "
+			"values of secrets and numbers of replicas too";
 	if (use.level <= level)
 		return 0;
 	return err_set(e, -EINVAL,

@@ -13,6 +13,7 @@
 #include "base/str.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
+#include "manager/rules/service_targets.h"
 #include "manager/rules/stack_state.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
@@ -21,6 +22,7 @@
 #include "model/swarm/status_codes.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
+#include "model/wire/frontend.h"
 
 #define LOOP_FAILURES 3 /* recent failures from which tasks count as failing repeatedly */
 #define STABLE_MS 30000 /* that a restarted task must run to count as recovered */
@@ -65,6 +67,8 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 {
 	const struct service *s = v->service;
 
+	if (task_lacks_route_port(t) && frontend_task_route(s, t) != TASK_ROUTE_EXPOSED_PORT)
+		return; /* the route has got its port since */
 	v->finished = ended_later(v->finished, t);
 	if (t->status.state == TASK_COMPLETE) {
 		v->completed++;

@@ -5,10 +5,12 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "model/service/mount.h"
 #include "model/service/task_features.h"
+#include "model/service/tmpfs.h"
 #include "model/value/backup_labels.h"
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
@@ -16,6 +18,7 @@
 #include "model/wire/service_policy.h"
 
 #define OLD_NODES_NAMED 5
+#define FEATURE_DAYS FEATURE_DATA_DEFAULTS /* both came with one release */
 #define NEW_ROUTES "a route with a name or with TLS to its tasks"
 #define LINK_LOCAL_CLOSED "the label " LINK_LOCAL_LABEL "=false"
 
@@ -33,6 +36,13 @@ void feature_use_add(struct feature_use *u, bool used, uint32_t level, const cha
 	}
 }
 
+/* Older versions would take the label's default instead. */
+static bool label_has_days(const struct label *l, const char *value)
+{
+	return (l->type == LABEL_DURATION || strcmp(l->name, SCHEDULE_MISSED_LABEL) == 0) &&
+	       strpbrk(value, "0123456789") && strchr(value, 'd');
+}
+
 void feature_use_add_labels(struct feature_use *u, const struct strmap *labels,
 			    enum label_scope scope)
 {
@@ -45,6 +55,8 @@ void feature_use_add_labels(struct feature_use *u, const struct strmap *labels,
 			(void)snprintf(u->label, sizeof u->label, "the label %s", l->name);
 		feature_use_add(u, true, l->manager_level, u->label);
 		feature_use_add(u, u->of_nodes, l->node_level, u->label);
+		feature_use_add(u, label_has_days(l, entry->value), FEATURE_DAYS,
+				"a duration in days in a label");
 	}
 }
 
@@ -57,6 +69,8 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 	feature_use_add(u, option, FEATURE_TASK_OPTIONS, option);
 	feature_use_add(u, option && mounts_have_shipped(&spec->task), FEATURE_SHIPPED_FILES,
 			"a mount of shipped files");
+	feature_use_add(u, mounts_have_tmpfs_options(&spec->task), FEATURE_DATA_DEFAULTS,
+			"a tmpfs option other than size, mode and exec");
 	feature_use_add(u, true, level,
 			level == FEATURE_TASK_OPTIONS ? "{{if}} in a template"
 						      : "this form of template");

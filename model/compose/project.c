@@ -51,6 +51,18 @@ void compose_warn(struct compose_project *p, const struct compose_node *at, cons
 	va_end(args);
 }
 
+bool compose_text_charge(struct compose_project *p, const struct compose_node *at, size_t bytes)
+{
+	struct err e = ERR_INIT;
+
+	if (!p->exhausted && !compose_charge(&p->budget, 0, bytes)) {
+		(void)compose_budget_err(&e, at);
+		compose_problem(p, NULL, "%s", err_text(&e));
+		p->exhausted = true;
+	}
+	return !p->exhausted;
+}
+
 /* Paths */
 
 /* Joins `dir` and `text`, and resolves "." and "..". A relative result may start with "..". */
@@ -154,55 +166,6 @@ const char *compose_variable(struct compose_project *p, const struct compose_nod
 	return strmap_get(compose_vars(p, at), name);
 }
 
-/* Nobody reads the warnings of a commit, and an empty password must not be deployed. */
-static void unset_refuse(struct compose_project *p, const struct compose_node *at, const char *file,
-			 const char *name)
-{
-	compose_problem(
-		p, at,
-		"%s%sthe variable %s is not set; set it with `shoal stack follow-update` and "
-		"--var or --secret-var, or write ${%s:-} if it may be empty",
-		str_or_empty(file), file ? ": " : "", name, name);
-}
-
-int compose_env_file_read(struct compose_project *p, const struct compose_node *at,
-			  const char *path, char *text, const struct strmap *vars,
-			  struct strmap *ret, struct err *e)
-{
-	CLEANUP(strs_done) struct strs unset = {0};
-	int rc = compose_env_read(path, text, vars, p->in->checkout ? &unset : NULL, ret, e);
-
-	STRS_EACH (name, &unset)
-		unset_refuse(p, at, path, name);
-	return rc;
-}
-
-static void text_expand(struct compose_project *p, struct compose_node *n, enum compose_use use)
-{
-	CLEANUP(strmap_done) struct strmap names = {0};
-	CLEANUP(strs_done) struct strs unset = {0};
-	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
-	struct err why = ERR_INIT;
-
-	compose_names(n->text, &names);
-	LIST_EACH (name, &names)
-		(void)compose_variable(p, n, name->key, use);
-	if (compose_expand(n->text, compose_vars(p, n), &unset, &b, &why) < 0) {
-		compose_problem(p, n, "%s", err_text(&why));
-		n->broken = true;
-		return;
-	}
-	str_set(&n->text, buf_text(&b));
-	STRS_EACH (name, &unset) {
-		if (p->in->checkout)
-			unset_refuse(p, n, NULL, name);
-		else
-			compose_warn(p, n, "the variable %s is not set; using an empty string",
-				     name);
-	}
-	n->broken |= p->in->checkout && unset.n;
-}
-
 static bool key_is(const struct compose_node *n, const char *key)
 {
 	return n->key && strcmp(n->key, key) == 0;
@@ -211,8 +174,8 @@ static bool key_is(const struct compose_node *n, const char *key)
 static void texts_expand(struct compose_project *p, struct compose_node *n, enum compose_use use,
 			 size_t depth)
 {
-	if (n->type == COMPOSE_TEXT && strchr(n->text, '$'))
-		text_expand(p, n, use);
+	if (n->type == COMPOSE_TEXT && strchr(n->text, '$') && !p->exhausted)
+		compose_text_expand(p, n, use);
 	if (n->type == COMPOSE_TEXT && (*n->text == '~' || strstr(n->text, "~/")))
 		(void)compose_variable(p, n, "HOME", COMPOSE_USE_SPEC);
 	for (size_t i = 0; i < n->n; i++) {
@@ -297,7 +260,7 @@ static int vars_file_read(struct compose_project *p, const char *path, const str
 	vars_complete(&known, outer);
 	vars_complete(&known, ret);
 	rc = encoding_to_utf8(path, &b, e);
-	return rc == 0 && b.len ? compose_env_file_read(p, NULL, path, b.p, &known, ret, e) : rc;
+	return rc < 0 ? rc : compose_env_file_read(p, path, buf_text(&b), &known, ret, e);
 }
 
 /* Fills `ret` from `outer`, which wins, and from `files` or else the optional .env in `dir`. */
@@ -308,7 +271,8 @@ static int vars_load(struct compose_project *p, const struct strmap *outer, cons
 	struct err why = ERR_INIT;
 	int rc = files->n ? 0 : vars_file_read(p, usual, outer, ret, &why);
 
-	if (rc < 0 && rc != -ENOENT)
+	/* A Python environment is often a directory with this name. Compose skips it too. */
+	if (rc < 0 && rc != -ENOENT && rc != -EISDIR)
 		return err_set(e, rc, "%s", err_text(&why));
 	STRS_EACH (path, files)
 		if (vars_file_read(p, path, outer, ret, e) < 0)
@@ -406,7 +370,7 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 	if (!name || name->type != COMPOSE_TEXT || (file && file->type != COMPOSE_TEXT))
 		return compose_err(
 			e, ext, "extends must be a service name, or a map with service and file");
-	compose_keys_warn(p, ext, "service file", COMPOSE_UNKNOWN);
+	compose_keys_check(p, ext, "service file");
 	*ret_file = f;
 	if (file) {
 		auto_free char *path = compose_path(p, file, file->text);
@@ -452,8 +416,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 		return rc;
 	base = compose_copy(found, &p->budget);
 	if (!base)
-		return compose_err(e, ext, "the files have more than %u values",
-				   LIMIT_COMPOSE_NODES);
+		return compose_budget_err(e, ext);
 	compose_remove(service, "extends");
 	rc = compose_merge(base, service, &p->budget, e);
 	if (rc == 0) { /* swap the children, so that the service node stays in the tree */
@@ -581,6 +544,9 @@ static int include_load(struct compose_project *p, struct compose_file *f,
 	scope->next = p->scopes;
 	p->scopes = scope;
 	rc = vars_load(p, f->vars, dirs.v[0], &env_files, &scope->vars, e);
+	LIST_EACH (v, &scope->vars) /* each entry has a copy of all variables */
+		if (rc == 0 && !compose_charge(&p->budget, 0, strlen(v->value)))
+			rc = compose_budget_err(e, n);
 	if (rc == 0)
 		rc = files_merge(p,
 				 &(struct file_group){&paths, dirs.v[0], &scope->vars, depth + 1},
@@ -614,6 +580,8 @@ static int includes_load(struct compose_project *p, struct compose_file *f, size
 static int files_merge(struct compose_project *p, const struct file_group *g,
 		       struct compose_node *root, struct err *e)
 {
+	size_t once =
+		SIZE_MAX; /* the project's own files are copied only once, so they count once */
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < g->paths->n; i++) {
@@ -625,7 +593,7 @@ static int files_merge(struct compose_project *p, const struct file_group *g,
 		if (rc == 0)
 			rc = project_file_extend(p, f, e);
 		if (rc == 0)
-			rc = compose_merge(root, f->root, &p->budget, e);
+			rc = compose_merge(root, f->root, g->depth ? &p->budget : &once, e);
 	}
 	return rc;
 }
@@ -680,10 +648,12 @@ static void profiles_choose(struct compose_project *p)
 			compose_warn(p, services,
 				     "no service has the profile %.100s; check its spelling", name);
 	for (size_t i = 0; services && i < services->n;) {
-		if (service_on(p, services->v[i]))
+		if (service_on(p, services->v[i])) {
 			i++;
-		else
-			compose_remove(services, services->v[i]->key);
+			continue;
+		}
+		strs_add(&p->inactive, services->v[i]->key);
+		compose_remove(services, services->v[i]->key);
 	}
 }
 
@@ -733,9 +703,11 @@ void compose_project_done(struct compose_project *p)
 	free(p->used_files.v);
 	free(p->used_variables.v);
 	free(p->files);
+	strs_done(&p->inactive);
 	free(p->dir);
 	strmap_done(&p->shipped);
 	strmap_done(&p->vars);
+	strs_done(&p->unset);
 	strs_done(&p->warnings);
 	strs_done(&p->problems);
 	*p = (struct compose_project){0};

@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/table/table.h"
+#include "model/compose/interpolate.h"
 #include "model/compose/node.h"
 #include "model/value/relative.h"
 
@@ -28,8 +29,9 @@ struct compose_input {
 	bool keeps_secrets; /* a secret whose value is missing keeps the one in the swarm */
 	bool raw;           /* do not interpolate variables */
 	bool checkout;      /* `cwd` is ".", the root of a git checkout on a manager */
-	bool ships;         /* ship relative bind sources even if their directory is absolute */
+	bool ships;         /* ship all relative bind sources even if their directory is absolute */
 	enum compose_builds builds;
+	enum compose_syntax syntax;
 	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
 	/*
@@ -44,6 +46,12 @@ struct compose_input {
 	 */
 	enum relative_state (*locate)(const char *stack, const struct relative_mount *m,
 				      void *data);
+	/*
+	 * Returns whether to ship a relative source that tasks only read, or that seems to be a
+	 * configuration file (`written`), although `ships` is false. It may be NULL.
+	 */
+	bool (*selects)(const char *stack, const struct relative_mount *m, bool written,
+			void *data);
 	void *data;
 };
 
@@ -89,9 +97,13 @@ struct compose_project {
 	size_t n_files;
 	size_t n_read; /* files read so far, up to LIMIT_COMPOSE_FILES */
 	size_t budget;
+	bool exhausted;                              /* compose_text_charge() has failed */
 	MAP_OF(struct compose_used_file) used_files; /* by compose_file_key() */
 	MAP_OF(unsigned) used_variables;
-	struct strmap shipped; /* the digests by compose_file_key() */
+	struct strs unset;         /* the variables that have been reported as not set */
+	bool needs_earlier_syntax; /* the current one would give another result */
+	struct strmap shipped;     /* the digests by compose_file_key() */
+	struct strs inactive;      /* the keys of the services whose profiles are not active */
 };
 
 /* Loads a project. `in` must outlive it. Call compose_project_done() even after a failure. */
@@ -106,10 +118,19 @@ char *compose_file_key(const char *cwd, const char *path);
 /* Returns a variable's value in the file of `at`, or NULL, and records the use. */
 const char *compose_variable(struct compose_project *p, const struct compose_node *at,
 			     const char *name, enum compose_use use);
-/* Calls compose_env_read(). In a checkout, each unset variable is a problem. `at` may be NULL. */
-int compose_env_file_read(struct compose_project *p, const struct compose_node *at,
-			  const char *path, char *text, const struct strmap *vars,
-			  struct strmap *ret, struct err *e);
+/*
+ * Adds the variables of an env file to `ret`, as compose_env_evaluate() does. Each variable that a
+ * value needs and that is not set is a problem.
+ */
+int compose_env_file_read(struct compose_project *p, const char *path, const char *text,
+			  const struct strmap *vars, struct strmap *ret, struct err *e);
+/* Expands the variables in a scalar, and records their use. Each unset one is a problem. */
+void compose_text_expand(struct compose_project *p, struct compose_node *n, enum compose_use use);
+/*
+ * Counts text that a variable or a file adds to the stack towards LIMIT_COMPOSE_NODES. Returns
+ * false once the limit is exceeded, which it records as a problem.
+ */
+bool compose_text_charge(struct compose_project *p, const struct compose_node *at, size_t bytes);
 /* Returns the variables that apply in the file of `at`. */
 const struct strmap *compose_vars(const struct compose_project *p, const struct compose_node *at);
 /* Resolves `text` to a path, relative to the file of `at`. The caller frees it. */

@@ -8,7 +8,7 @@
 #include "base/limits/compose.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
-#include "model/compose/interpolate.h"
+#include "model/compose/env_file.h"
 #include "model/compose/stack_impl.h"
 #include "model/compose/yaml.h"
 
@@ -96,7 +96,7 @@ static bool uses_spread(const struct source_maker *m, const struct compose_used_
 	if (f->uses & COMPOSE_USE_PAIRS)
 		least = COMPOSE_USE_SPEC;
 	text_get(f, &text);
-	compose_env_split(buf_text(&text), &all);
+	(void)compose_env_split("", buf_text(&text), m->p->in->syntax, &all, NULL);
 	for (size_t i = all.n; i-- > 0;) {
 		unsigned uses =
 			least |
@@ -119,7 +119,7 @@ static void variables_filter(const struct source_maker *m, const struct compose_
 
 	if (!whole)
 		(void)buf_adds(ret, "# " COMPOSE_WITHHELD "\n");
-	compose_env_split(text, &all);
+	(void)compose_env_split("", text, m->p->in->syntax, &all, NULL);
 	LIST_EACH (a, &all) {
 		bool withheld = variable_is_withheld(m, a->name, f->vars);
 
@@ -167,24 +167,62 @@ static const char *path_below(const char *directory, const char *path)
 									       : path;
 }
 
+/* Returns whether the path names an input of the client, which can be any file next time. */
+static bool path_is_stream(const char *path)
+{
+	auto_free char *key = compose_file_key("/", path);
+	auto_free char *input = compose_file_key("/", "-");
+
+	return str_has_suffix(key, input) || str_same(key, "/dev/stdin") ||
+	       str_has_prefix(key, "/dev/fd/") || str_has_prefix(key, "/proc/");
+}
+
+static void file_names_add(const struct compose_project *p, const char *directory,
+			   bool with_streams, struct strs *ret)
+{
+	STRS_EACH (path, p->in->files) {
+		auto_free char *key = compose_file_key(p->in->cwd, path);
+
+		if (with_streams || !path_is_stream(key))
+			strs_add(ret, path_below(directory, key));
+	}
+}
+
+struct stack_origin *compose_origin_new(const struct compose_project *p, const struct stack *s,
+					const char *directory)
+{
+	struct stack_origin *o = xcalloc(1, sizeof *o);
+
+	o->directory = directory ? compose_file_key("/", directory) : NULL;
+	file_names_add(p, o->directory, false, &o->files);
+	STRS_EACH (key, &p->inactive)
+		*LIST_ADD(&o->inactive) = xasprintf("%s_%s", s->name, key);
+	return o;
+}
+
+static bool sources_are_all_shipped(const struct stack *s)
+{
+	LIST_EACH (r, &s->relative.all)
+		if (r->state != RELATIVE_SHIPPED)
+			return false;
+	return true;
+}
+
 void compose_source_make(struct compose_project *p, const struct stack *s, const char *directory,
 			 enum source_secrets secrets, struct compose_source *ret)
 {
 	const struct source_maker m = {p, s, secrets == SOURCE_WITH_SECRETS};
 
 	*ret = (struct compose_source){.directory = xstrdup(directory),
-				       .built = p->in->builds >= COMPOSE_BUILDS_READ};
+				       .built = p->in->builds >= COMPOSE_BUILDS_READ,
+				       .earlier_syntax = p->needs_earlier_syntax};
 	for (bool changed = true; changed;) {
 		changed = false;
 		LIST_EACH (f, &p->used_files)
 			if (f->value.uses & (COMPOSE_USE_PAIRS | COMPOSE_USE_VARIABLES))
 				changed |= uses_spread(&m, &f->value);
 	}
-	STRS_EACH (path, p->in->files) {
-		auto_free char *key = compose_file_key(p->in->cwd, path);
-
-		strs_add(&ret->compose_files, path_below(directory, key));
-	}
+	file_names_add(p, directory, true, &ret->compose_files);
 	STRS_EACH (profile, p->in->profiles)
 		strs_add(&ret->profiles, profile);
 	LIST_EACH (f, &p->used_files) {
@@ -193,7 +231,7 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 		file_render(&m, &f->value, &content);
 		compose_source_add(ret, path_below(directory, f->key), content.p, content.len);
 	}
-	ret->ship_files = p->in->ships && p->shipped.n;
+	ret->ship_files = p->shipped.n && (p->in->ships || sources_are_all_shipped(s));
 	LIST_EACH (shipped, &p->shipped) {
 		const char *path = str_same(directory, shipped->key)
 					   ? "."

@@ -8,6 +8,7 @@
 
 #include "base/text/utf8.h"
 #include "model/swarm/service.h"
+#include "model/wire/stack_origin.h"
 
 static const struct field compose_binary_fields[] = {
 	FIELD_BYTES(struct compose_binary, 0, data, "Data", 0)};
@@ -44,6 +45,7 @@ static const struct field compose_source_fields[] = {
 	FIELD_BOOL(T, 0, ship_files, "ShipFiles", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, shipped, "Shipped", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, states, "RelativeSources", FIELD_OMIT),
+	FIELD_BOOL(T, 0, earlier_syntax, "EarlierSyntax", FIELD_OMIT),
 	/* These two must be last. */
 	FIELD_PTR(T, 0, checkout, "Checkout", FIELD_OMIT, compose_checkout),
 	FIELD_PTR(T, 0, packed, "Packed", FIELD_OMIT, compose_packed),
@@ -57,6 +59,40 @@ const struct table compose_reader_input_table = {.name = "compose_reader_input",
 						 .fields = compose_source_fields,
 						 .n_fields = ARRAY_LEN(compose_source_fields),
 						 .size = sizeof(struct compose_source)};
+
+/* A stored source begins with this unless its syntax is the earlier one, or does not matter. */
+#define CURRENT_SYNTAX_START "{\"Syntax\":2,"
+
+static bool source_may_have_variables(const struct compose_source *s)
+{
+	return s->binary_files.n || s->files.n > 1 ||
+	       (s->files.n && strchr(s->files.v[0].value, '$'));
+}
+
+int compose_source_store(const struct compose_source *s, struct buf *ret)
+{
+	bool is_marked = !s->earlier_syntax && source_may_have_variables(s);
+	struct compose_source plain = *s; /* shallow copy */
+	auto_buf json = BUF_INIT(ret->max);
+
+	plain.earlier_syntax = false;
+	if (json_write(&compose_source_table, &plain, &json) < 0)
+		return -EMSGSIZE;
+	(void)buf_adds(ret, is_marked ? CURRENT_SYNTAX_START : "{");
+	return buf_adds(ret, json.p + 1);
+}
+
+int compose_source_load(const struct bytes *stored, struct compose_source *ret, struct err *e)
+{
+	const size_t n = strlen(CURRENT_SYNTAX_START);
+	int rc = json_read(&compose_source_table, (const char *)stored->p, stored->n, ret, e);
+
+	if (rc == 0)
+		ret->earlier_syntax =
+			source_may_have_variables(ret) &&
+			(stored->n < n || memcmp(stored->p, CURRENT_SYNTAX_START, n) != 0);
+	return rc;
+}
 
 #define T struct compose_message
 static const struct field compose_message_fields[] = {
@@ -127,6 +163,7 @@ static const struct field compose_reading_fields[] = {
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
 	FIELD_LIST(T, 0, unpacked, "Unpacked", FIELD_OMIT, compose_unpacked),
 	FIELD_LIST(T, 0, relative.all, "RelativeMounts", FIELD_OMIT, relative_mount),
+	FIELD_PTR(T, 0, origin, "Origin", FIELD_OMIT, stack_origin),
 	FIELD_STRS(T, 0, missing, "Missing", FIELD_OMIT),
 	FIELD_LIST(T, 0, builds, "Builds", FIELD_OMIT, compose_build),
 	FIELD_STRS(T, 0, built_images, "BuiltImages", FIELD_OMIT),

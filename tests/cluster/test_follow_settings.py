@@ -82,7 +82,7 @@ def test_a_commit_does_not_replace_a_writable_bind_with_shipped_files(shop, tmp_
 def test_the_output_names_a_service_that_is_pruned(shop):
     shop.repository.commit({"compose.yaml": json.dumps({"services": {
         "web": service(deploy={"replicas": 0}), "db": service(deploy={"replicas": 0}, profiles=["live"])}})})
-    assert "--prune removes" not in shop.follow(NEVER, "--prune", "--var=COMPOSE_PROFILES=live")
+    assert "the commit removes" not in shop.follow(NEVER, "--prune", "--var=COMPOSE_PROFILES=live")
     assert f"no longer have: {shop.name}_db\n" in update(shop, "--var-rm=COMPOSE_PROFILES")
 
 
@@ -100,6 +100,8 @@ def test_a_secret_variable_follows_its_rotation_and_is_in_no_message(shop):
     assert shop.value() == PASSWORD
     rotate(shop, name, f"{PASSWORD}-2")
     wait_for("the new value is deployed", lambda: shop.value() == f"{PASSWORD}-2", 120, show=shop.state)
+    rotate(shop, name, f"{PASSWORD}{{{{3")
+    wait_for("the value is no template", lambda: shop.value() == PASSWORD + '{{"{{"}}3', 120, show=shop.state)
     shown += shop.shoal("stack", "export", "--format=json", shop.name)
     shown += shop.push(compose(1, ports=["$PASSWORD"]), status=1)[1]
     assert "***" in shown and "shoal stack retry" in shop.problems()["commit-failed"]["Advice"]

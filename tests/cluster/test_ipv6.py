@@ -113,7 +113,7 @@ def test_a_container_without_ipv6_is_not_announced_with_it(swarm):
     swarm.service("m1", "task-off", 1, networks=["mixed"],
                   ContainerSpec={"Image": IMAGE, "StopGracePeriod": 1, "Sysctls": {off: "1"}})
     swarm.inside("w1", "docker", "run", "-d", "--name", "alone-off", "--net", "mixed", "--sysctl", f"{off}=1", IMAGE)
-    for name in "tasks.task-off", "alone-off":
+    for name in "task-off", "tasks.task-off", "alone-off":
         wait_for(name, lambda n=name: asked(swarm, client, "A", n))
         assert not asked(swarm, client, "AAAA", name)
 
@@ -178,7 +178,7 @@ def test_a_stack_asks_for_families(swarm):
     file = swarm.base / "stack.yml"
     file.write_text(f"services: {{a: {{image: '{IMAGE}', networks: [n]}}}}\n"
                     "networks: {n: {enable_ipv4: false, enable_ipv6: true, ipam: {config: [subnet: 'fd00:5::/64']}}}\n")
-    swarm.inside("m1", SHOAL, "stack", "deploy", "--resolve-image", "never", "-c", str(file), "s")
+    swarm.inside("m1", SHOAL, "stack", "deploy", "-d", "--resolve-image", "never", "-c", str(file), "s")
     (task,) = swarm.wait_running("m1", "s_a", 1)
     assert [ip in ipaddress.ip_network("fd00:5::/64") for ip in addresses(task)] == [True]
 

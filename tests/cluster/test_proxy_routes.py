@@ -36,7 +36,7 @@ def service(**labels):
 def deploy(swarm, directory, stack, content, *flags, **how):
     file = directory / "stack.yml"
     file.write_text(json.dumps({"version": "3.8", **content}))
-    return run(swarm, "stack", "deploy", "--resolve-image=never", *flags, "-c", file, stack, **how)
+    return run(swarm, "stack", "deploy", "-d", "--resolve-image=never", *flags, "-c", file, stack, **how)
 
 
 def login(user):
@@ -73,7 +73,7 @@ def test_a_stack_swaps_hosts_and_rolls_back(swarm, tmp_path):
     deploy(swarm, tmp_path, "swap", {"services": {"a": service(host="a.localhost"), "b": service(host="b.localhost")}})
     deploy(swarm, tmp_path, "swap", {"services": {"a": service(host="b.localhost"), "b": service(host="a.localhost")}})
     wait_page(swarm, "a.localhost", "swap_b")
-    run(swarm, "stack", "rollback", "swap")
+    run(swarm, "stack", "rollback", "--to=1", "swap")
     wait_page(swarm, "a.localhost", "swap_a")
     misplaced = {**service(), "deploy": {"replicas": 0}, "labels": {"shoal.http.host": "c.localhost"}}
     assert "deploy.labels" in deploy(swarm, tmp_path, "swap", {"services": {"c": misplaced}})

@@ -173,7 +173,7 @@ def test_unready_tasks_resolve_only_with_the_label(swarm, client):
     for task in tasks:
         wait_resolves(client, f"web.{task['Slot']}", [task])
         wait_resolves(client, task["ID"], [task])  # its hostname
-    assert not resolve(client, "web")
+    assert len(resolve(client, "web") - set(map(task_address, tasks))) == len(resolve(client, "web")) == 1
     ready_file(tasks[0]).touch()
     wait_served(swarm, client, tasks[:1])
     shoal(swarm, "update", "-d", "--dns-unready=false", "web")
@@ -195,7 +195,7 @@ services:
     healthcheck: {{interval: 200ms, retries: 100}}
     deploy: {{update_config: {{order: start-first, monitor: 100ms}}}}
 """)
-    swarm.tool("in", "m1", program, "stack", "deploy", "--resolve-image=never", "-c", str(stack), "shop")
+    swarm.tool("in", "m1", program, "stack", "deploy", "-d", "--resolve-image=never", "-c", str(stack), "shop")
     old = swarm.wait_running("m1", "shop_web", 1)
     shoal(swarm, "update", "-d", "--ready-http=80/missing", "shop_web")
     wait_for("the reason", lambda: "waiting until it is ready: HTTP 404 Not Found" in shoal(swarm, "ps", "shop_web"))

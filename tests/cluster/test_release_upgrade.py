@@ -100,7 +100,7 @@ services:
 volumes: {{data: {{}}}}
 """)
     succeed("node", "update", "--availability", "pause", "w2")
-    succeed("stack", "deploy", "-q", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "shop")
+    succeed("stack", "deploy", "-d", "-q", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "shop")
     assert nodes() == {"w1"}  # With that release, a start during the first snapshot fails it.
     succeed("node", "update", "--availability", "active", "w2")
     wait_for("the lease", lambda: standby().get("Lease", {}).get("State") == "held", 120, show=standby)
@@ -263,7 +263,9 @@ def test_from_0_2_data_survives_and_bind_waits_for_the_last_manager(make_cluster
     with pytest.raises(Refused, match="version"):
         set_role(swarm, "m1", "w2", "manager")
     swarm.service("m1", "on-old", 0, Placement={"Constraints": ["node.hostname==w2"]})
-    assert succeed("service", "run", "on-old", "echo", "ran") == "ran\n"
+    once = succeed("service", "run", "--detach", "on-old", "echo", "ran").strip()
+    wait_for("the job's output", lambda: succeed("service", "logs", "--raw", once) == "ran\n")
+    succeed("service", "rm", once)
     swarm.service("m1", "old-log", 1, ["sh", "-c", "seq 20; sleep 600"],
                   Placement={"Constraints": ["node.hostname==w2"]})
     wait_for("a match on the old node", lambda: succeed("service", "logs", "--raw", "--search=17", "old-log") == "17\n")
@@ -507,7 +509,7 @@ volumes: {{data: }}
 secrets: {{s: {{file: content}}}}
 configs: {{c: {{file: content}}}}
 """)
-        done = swarm.tool("in", "m3", str(client / "shoal"), "stack", "deploy", "--resolve-image=never",
+        done = swarm.tool("in", "m3", str(client / "shoal"), "stack", "deploy", "-d", "--resolve-image=never",
                           "-c", str(tmp_path / "stack.yml"), "shop")
         assert task_spec("web")["ContainerSpec"]["Env"] == [f"V={value}"]
         return done.stdout

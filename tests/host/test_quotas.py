@@ -86,7 +86,8 @@ def test_a_stack_is_checked_as_a_whole(host, tmp_path):
     assert "needs 3" in run(host.admin, "shoal service run blog_a true", ok=False)
     assert put(host.admin, "blog", a=1, b=0)[0] == 200
     run(host.admin, "shoal quota set blog --tasks 1")
-    assert "needs 2" in run(host.admin, "shoal stack rollback blog", ok=False)
+    assert put(host.admin, "blog", "prune=1", b=0)[0] == 200
+    assert "needs 2" in run(host.admin, "shoal stack rollback --to 2 blog", ok=False)
 
 
 @pytest.mark.slow
@@ -94,7 +95,7 @@ def test_a_stack_is_checked_as_a_whole(host, tmp_path):
 def test_a_repeated_deployment_changes_nothing(host, client, tmp_path):
     def deploy(replicas, ok=True):
         (tmp_path / "file").write_text(compose(web=replicas))
-        return run(host.admin, f"{client} stack deploy --resolve-image never -c {tmp_path}/file {client}", ok)
+        return run(host.admin, f"{client} stack deploy -d --resolve-image never -c {tmp_path}/file {client}", ok)
 
     run(host.admin, f"shoal quota set {client} --tasks 1 --default-memory 64m")
     deploy(1)

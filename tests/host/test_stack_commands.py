@@ -45,7 +45,7 @@ def project(tmp_path):
 
 
 def deploy(host, directory, name, code=0, **env):
-    done = subprocess.run([SHOAL, "-H", host, "stack", "deploy", "--resolve-image=never", "-c", "stack.yml", name],
+    done = subprocess.run([SHOAL, "-H", host, "stack", "deploy", "--resolve-image=never", "-dc", "stack.yml", name],
                           cwd=directory, env={k: v for k, v in {**os.environ, **ENV, **env}.items() if v is not None},
                           capture_output=True, text=True, timeout=60)
     assert done.returncode == code, done.stderr
@@ -126,7 +126,7 @@ def test_the_managers_errors_have_positions_and_nothing_is_created(swarm):
     secrets: [absent]
 secrets: {{absent: {{external: true}}}}
 """
-    errors = swarm("stack", "deploy", "-c", "-", "bad", stdin=text, code=1)
+    errors = swarm("stack", "deploy", "-d", "-c", "-", "bad", stdin=text, code=1)
     assert "<stdin>:8:" in errors and "<stdin>:11:" in errors, errors
     assert "bad_" not in swarm("network", "ls")
 
@@ -139,7 +139,7 @@ def test_a_rollback_waits_for_the_tasks(swarm, project):
 """)
     for value in "12":
         deploy(swarm.host, project, "waits", A=value)
-    assert "converged" in swarm("stack", "rollback", "waits")
+    assert "converged" in swarm("stack", "rollback", "--to=1", "waits")
     swarm("stack", "rm", "-d", "waits")
     swarm("stack", "history", "waits", code=1)
 
@@ -161,7 +161,15 @@ def test_a_variable_that_json_would_alter_is_deployed_in_steps(swarm, project):
     assert json.loads(swarm("config", "inspect", "latin_c"))[0]["Spec"]["Data"] == "6Q=="
 
 
-def test_a_tilde_without_home_is_a_relative_path_with_a_warning(daemon, swarm, tmp_path):
+def test_a_deployment_in_steps_refuses_a_changed_network(swarm, project):
+    file, latin = WEB + "configs: {c: {environment: A}}\n", os.fsdecode(b"\xe9")
+    (project / "stack.yml").write_text(file)
+    for _ in range(2):
+        deploy(swarm.host, project, "steps", A=latin)
+    (project / "stack.yml").write_text(file + "networks: {default: {internal: true}}")
+    assert "cannot change internal" in deploy(swarm.host, project, "steps", 1, A=latin).stderr
+
+
+def test_a_tilde_without_home_is_refused(daemon, swarm, tmp_path):
     (tmp_path / "stack.yml").write_text(WEB + "    volumes: ['~/data:/data']\n")
-    assert deploy(f"unix://{daemon.socket}", tmp_path, "tilde", HOME=None).stderr.count("HOME is not set") == 1
-    assert container(swarm, "tilde_web")["Mounts"][0]["Source"] == f"{tmp_path}/~/data"
+    assert deploy(f"unix://{daemon.socket}", tmp_path, "tilde", 1, HOME=None).stderr.count("HOME is not set") == 1

@@ -1,6 +1,7 @@
 """What follows a stack's failed deployment: repeats, rollbacks, dependencies and rejected builds."""
 
 import json
+import signal
 import subprocess
 
 import clilib
@@ -79,15 +80,15 @@ def test_a_failure_returns_the_whole_stack_to_its_last_good_version(stack):
 
 @pytest.mark.slow
 def test_a_rollback_on_failure_obeys_the_quota_and_reports_its_refusal(stack):
-    assert "will not be rolled back" in stack.deploy("--rollback-on-failure", web=service("1", replicas=2))
-    stack.deploy("--rollback-on-failure", web=service("2", replicas=2))
+    assert "will not be rolled back" in stack.deploy("--rollback-on-failure", web=service("1"))
+    stack.deploy("--rollback-on-failure", web=service("2"), side=service("2"))
     stack.run("quota", "set", "--tasks", "1", stack.name)
-    said = stack.deploy("--rollback-on-failure", web=service("bad"), code=1)
+    said = stack.deploy("--rollback-on-failure", "--prune", web=service("bad"), code=1)
     assert "the stack was not rolled back" in said and "quota" in said
     assert stack.results() == ["succeeded", "succeeded", "failed"]
     stack.run("quota", "rm", stack.name)
     assert "rolled back to version 2" in stack.deploy("--rollback-on-failure", web=service("bad"), code=1)
-    assert stack.serves("web") == ["2", "2"]
+    assert stack.serves("web") == stack.serves("side") == ["2"]
 
 
 @pytest.mark.slow
@@ -131,8 +132,8 @@ def test_repeating_a_failed_deployment_changes_nothing(stack):
     assert f"`shoal service update {stack.name}_web`" in said
     assert stack.run("service", "inspect", "-f", "{{.UpdateStatus.StartedAt}}", f"{stack.name}_web") == paused
     assert stack.results() == ["succeeded", "failed", "succeeded"]
-    for _ in range(2):
-        assert "Returning to version 1" in stack.run("stack", "rollback", "-q", stack.name)
+    assert "Returning to version 1" in stack.run("stack", "rollback", "-q", stack.name)
+    assert "nothing was changed" in stack.run("stack", "rollback", "-q", stack.name, code=1)
     assert stack.serves("web") == ["1"] * 3 and len(stack.results()) == 4
 
 
@@ -220,7 +221,7 @@ def test_a_rejected_build_returns_only_when_it_is_tagged_again(stack, tmp_path):
 
     stack.run("tag", tag, tag)
     plan = stack.run("service", "plan", "--force", name)
-    assert buggy in plan and "returns to the image of its version" in plan
+    assert buggy in plan and f"of stack {stack.name}, which was rolled back" in plan
     stack.deploy(**web("2"))
     assert stack.serves("web", "cat /build") == ["buggy"]
 
@@ -245,6 +246,36 @@ def test_a_rollback_undoes_only_the_last_update_of_a_service(stack):
 
 
 @pytest.mark.slow
+def test_a_stack_has_one_current_version_and_any_version_can_be_exported(stack):
+    web = f"{stack.name}_web"
+    for side in "12":
+        stack.deploy(web=service("1"), side=service(side, replicas=0))
+    stack.run("service", "update", "-q", "--env-add", "V=2", web)
+    assert stack.shoal.lines("service", "history", "--format", "{{.Version}} {{.StackVersion}}", web) == ["2 3", "1 1"]
+    assert "STACK VERSION" in stack.run("service", "history", web)
+    assert "--generate" in stack.run("stack", "export", "--version=3", stack.name, code=1)
+    old, new = (stack.run("stack", "export", "--generate", f"--version={n}", stack.name).splitlines() for n in (2, 3))
+    assert [line.strip() for line in old if line not in new] == ['V: "1"']
+    stack.deploy(web=service("bad", failure_action="rollback"), side=service("2", replicas=0), code=1)
+    assert notes(stack)[2] == f"3 current again; update of {web}"
+
+
+@pytest.mark.slow
+def test_a_rollback_shows_its_plan_and_keeps_the_scale(stack):
+    web = f"{stack.name}_web"
+    stack.deploy(web=service("1"))
+    stack.run("service", "scale", f"{web}=0")
+    stack.deploy(web=service("2", replicas=2), side=service("1"))
+    plan = stack.run("stack", "rollback", "--dry-run", stack.name)
+    assert "would return to version 1" in plan and "~ Env.V: 2 -> 1" in plan and f"{stack.name}_side: remove" in plan
+    assert plan.count("keeps its current number of replicas, 2") == 1
+    assert stack.results() == ["succeeded"] * 2 and stack.serves("web") == ["2", "2"]
+    index = plan.split("--check-index ")[1].split()[0]
+    stack.run("stack", "rollback", "-q", "--check-index", index, stack.name)
+    assert stack.serves("web") == ["1", "1"]
+
+
+@pytest.mark.slow
 def test_a_service_that_stays_paused_neither_fails_nor_joins_later_deployments(stack):
     side = f"{stack.name}_side"
     stack.deploy(web=service("1"), side=service("1"))
@@ -256,3 +287,49 @@ def test_a_service_that_stays_paused_neither_fails_nor_joins_later_deployments(s
     assert stack.results() == ["succeeded", "failed", "succeeded", "rolled-back", "succeeded"]
     assert stack.serves("web") == ["2"]
     assert json.loads(stack.shoal("service", "inspect", side))[0]["UpdateStatus"]["State"] == "paused"
+
+
+@pytest.mark.slow
+def test_an_interrupted_wait_exits_with_130_and_the_deployment_continues(stack, tmp_path):
+    (tmp_path / "c.yml").write_text(json.dumps({"services": {"web": service("1", monitor="1h")}}))
+    with subprocess.Popen([SHOAL, "-H", stack.shoal.host, "stack", "deploy", "--resolve-image=never", "-c",
+                           tmp_path / "c.yml", "--rollback-on-failure", stack.name],
+                          stdout=subprocess.PIPE, text=True) as client:
+        try:
+            assert any("overall progress" in line for line in client.stdout)
+            client.send_signal(signal.SIGINT)
+            assert "continuing in background" in client.communicate(timeout=60)[0] and client.returncode == 130
+        finally:
+            client.kill()
+    wait_for("the task runs", lambda: stack.containers("web"))
+
+
+@pytest.mark.slow
+def test_a_rollback_names_its_version_and_a_secret_of_another_name(stack, tmp_path):
+    web = f"{stack.name}_web"
+    (tmp_path / "key").write_text("value")
+    for name in "k_v1", "k_v2":
+        file = {"services": {"web": {**service("1", replicas=0), "secrets": ["k"]}},
+                "secrets": {"k": {"file": str(tmp_path / "key"), "name": name}}}
+        stack.run("stack", "deploy", "--resolve-image=never", "-c", "-", stack.name, stdin=json.dumps(file))
+    warning = f"service {web} gets the earlier secret k_v1 in place of k_v2, as the file k;"
+    assert stack.run("stack", "rollback", "--dry-run", stack.name).count(warning) == 1
+    assert warning in stack.run("service", "plan", "--rollback", web)
+    assert warning in stack.run("stack", "rollback", stack.name)
+    assert "Returning to version 2 of the service (version 2 of its stack)" in stack.run("service", "rollback", web)
+
+
+@pytest.mark.slow
+def test_a_repeated_deployment_fails_while_the_tasks_keep_crashing(stack):
+    def deploy(code, **others):
+        file = json.dumps({"services": {"web": web, **others}})
+        return stack.run("stack", "deploy", "--resolve-image=never", "-c", "-", stack.name, code=code, stdin=file)
+
+    web = {**service("1"), "command": ["sh", "-c", "sleep 4; exit 1"]}
+    web["deploy"]["restart_policy"] = {"delay": "100ms"}
+    deploy(0)
+    wait_for("the crash loop", lambda: "keep failing" in subprocess.run(
+        [SHOAL, "-H", stack.shoal.host, "status"], capture_output=True, text=True, timeout=60).stdout, seconds=90)
+    said = deploy(1)
+    assert "its tasks keep failing" in said and "verify: Service" not in said
+    assert f"{stack.name}_web: not verified" in deploy(0, side=service("1", replicas=0))

@@ -232,6 +232,24 @@ def test_images_are_pinned_with_the_credentials_of_their_own_registry(host, stac
 
 
 @pytest.mark.slow
+def test_a_rate_limit_spares_an_unchanged_tag_and_fails_a_moved_one(host, stack):
+    registry = FakeRegistry(host, 5004)
+    text = json.dumps({"services": {"a": {"image": f"{registry.name}/x:1", "deploy": {"replicas": 0}}}})
+    registry.image("1")
+    stack.put(text, 201, resolve="always")
+    pinned = stack.task("a")
+    registry.rules.append(lambda request, *_: request.command == "GET" and (request.answer(429) or True))
+    assert not stack.put(text, resolve="always")["Warnings"]
+    moved = registry.image("1", layers=[2000])["digest"]
+    assert f"service {stack.name}_a would keep its old one" in stack.put(text, 503, resolve="always")["message"]
+    stack.put(text, resolve="changed")
+    assert stack.task("a") == pinned
+    registry.forget()
+    stack.put(text, resolve="always")
+    assert stack.task("a")["ContainerSpec"]["Image"].endswith(moved)
+
+
+@pytest.mark.slow
 def test_image_lookups_are_limited_and_need_the_grant(host, stack):
     def tags():
         return {name for _, kind, name, _ in registry.asked if kind == "manifests"}
@@ -334,7 +352,7 @@ def test_the_first_deployment_over_a_stack_of_docker_is_rolled_back(host, stack,
     assert stack.put(compose("plain", "new", more="    user: '7'\n"), query="prune=1")["Version"] == 2
     host.docker("config", "rm", f"{stack.name}_c")
     host.docker("network", "rm", f"{stack.name}_back")
-    result = stack.call("POST", "/rollback", status=200 if restored else 400)
+    result = stack.call("POST", "/rollback?version=1", status=200 if restored else 400)
     assert stack.get()["Source"] == before if restored else "config not found" in result["message"]
 
 
@@ -357,3 +375,12 @@ def test_a_stack_expires_with_its_volume(stack):
     stack.put(text, query="expires=1ms&expire-volumes")
     wait_for("the volume is deleted", lambda: not volumes(), 60)
     stack.get(status=404)
+
+
+@pytest.mark.slow
+def test_a_repeated_deployment_fails_while_the_tasks_keep_crashing(stack):
+    text = running("[sh, -c, 'sleep 4; exit 1']", "restart_policy: {delay: 100ms}")
+    stack.put(text, 201, "wait&progress=0")
+    wait_for("the crash loop", lambda: "tasks-failing" in stack.caller.text(f"/problems?service={stack.name}_web"),
+             seconds=90)
+    assert "its tasks keep failing" in stack.put(text, 424, "wait&progress=0")["Verdict"]["Message"]

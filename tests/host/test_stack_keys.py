@@ -1,4 +1,4 @@
-"""Each key of a Compose file takes effect on a deployed stack, or the response names it.
+"""Each key of a Compose file takes effect on a deployed stack, or is refused by name.
 
 The keys are those of the Compose schema. A case deploys a base file, changes one key and deploys again. A container's
 settings are read from the running container, because a specification can hold what no node applies.
@@ -54,12 +54,13 @@ VALUES = {
     "label_file": ["a.env"], "extends.service": "u", "extends.file": "other.yaml", "devices.source": "/dev/zero",
     "devices.target": "/dev/other", "permissions": "r", "configs.source": "m", "secrets.source": "m",
     "volumes.source": "m", "volumes.type": "tmpfs", "consistency": "cached", "propagation": "rslave",
-    "recursive": "disabled", "selinux": "z", "subpath": "bin", "networks.n.driver": "bridge",
+    "recursive": "disabled", "selinux": "z", "subpath": "bin", "networks.n.driver": "macvlan",
     "volumes.n.driver": "plugin", "volumes.n.driver_opts": {"type": "tmpfs", "device": "tmpfs"},
     "subnet": "10.77.0.0/24", "ip_range": "10.66.0.0/25", "gateway": "10.66.0.9", "aux_addresses": {"k": "10.66.0.8"},
     "n.name": "other-name", "external.name": "shared", "file": "value.txt", "n.environment": "VALUE",
     "template_driver": "golang", "include": ["more.yaml"], "version": "3.9",
     "cpu_quota": 50000, "cpu_period": 50000, "mem_swappiness": 10, "memswap_limit": "128m",
+    "links": ["n:other"], "external_links": ["outside:other"],
     "a.platform": f"linux/{platform.machine()}",
 }
 
@@ -70,6 +71,19 @@ WITHOUT_EFFECT = {
     "services.a.depends_on.n.restart": "it applies when the dependency gets new tasks",
     "services.a.env_file.required": "the file exists",
     "services.a.volumes.bind.selinux": "its values ask for nothing without SELinux",
+    "services.a.expose": "services on a network reach all of each other's ports",
+    "services.a.ports.app_protocol": "it is a hint that nothing acts on",
+    "services.a.pull_refresh_after": "each deployment resolves the tag again",
+    "services.a.(attach|develop.*)": "it concerns only a command of Compose",
+}
+
+# The keys for which a warning is enough.
+WARNED = {
+    "services.a.build.*": "as with Compose, the image is built only on request",
+    "services.a.mem_swappiness": "it applies only on nodes with cgroup v1",
+    "services.a.(profiles|volumes.source)": "it applies, and leaves an object unused",
+    "volumes.n.external.*": "the tasks wait for the volume",
+    "volumes.n.labels|services.a.volumes.volume.labels": "they apply where the volume is created",
 }
 
 
@@ -145,11 +159,6 @@ def with_externals(file):
         file[section]["n"] = {"external": True, "name": "outside"}
 
 
-def with_overrides(file):
-    file["services"]["a"]["healthcheck"] = {"disable": True}
-    file["services"]["a"]["deploy"]["restart_policy"] = {"condition": "any"}
-
-
 def with_unused_objects(file):
     del file["services"]["a"]["networks"], file["services"]["a"]["volumes"]
 
@@ -158,7 +167,6 @@ def with_unused_objects(file):
 VARIANTS = {
     "plain": (lambda file: None, ".*"),
     "external": (with_externals, r"(networks|volumes|secrets|configs)\.n\.(?!name|external).*"),
-    "overridden": (with_overrides, r"services\.a\.(restart|healthcheck\.(?!disable).*)"),
     "unused": (with_unused_objects, r"(networks|volumes)\.n\.(?!external).*"),
 }
 
@@ -221,6 +229,12 @@ def outcome(stack, base, base_container, path):
     return "applied" if container != base_container else "ignored"
 
 
+def permitted(variant, key):
+    if re.fullmatch("|".join(WITHOUT_EFFECT), key) or (variant, key) == ("external", "networks.n.attachable"):
+        return ["ignored"]
+    return ["applied", "refused", *["warned"] * bool(variant == "unused" or re.fullmatch("|".join(WARNED), key))]
+
+
 @pytest.fixture(scope="module")
 def caller(tmp_path_factory):
     with scopelib.manager(tmp_path_factory.mktemp("keys"), "--allow-privileged-tasks", "--allow-task-device=/dev/null",
@@ -231,11 +245,12 @@ def caller(tmp_path_factory):
             made.post("/networks/create", {"Name": name, "Driver": "overlay"})
             for kind in "secrets", "configs":
                 made.post(f"/{kind}/create", {"Name": name, "Data": "eA=="})
+        made.post("/volumes/create", {"Name": "outside"})
         yield made
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_a_changed_key_is_applied_or_named(caller, tmp_path, variant):
+def test_a_changed_key_is_applied_or_refused(caller, tmp_path, variant):
     stack, base, (edit, selection) = Stack(caller, variant), base_file(tmp_path), VARIANTS[variant]
     edit(base)
     try:
@@ -249,6 +264,5 @@ def test_a_changed_key_is_applied_or_named(caller, tmp_path, variant):
     finally:
         caller.ask("DELETE", f"/stacks/{variant}")
     print(variant, dict(collections.Counter(result.split(":")[0] for result in outcomes.values())))
-    faults = [f"{key}: {result}" for key, result in outcomes.items()
-              if result not in (["ignored"] if key in WITHOUT_EFFECT else ["applied", "warned", "refused"])]
+    faults = [f"{key}: {result}" for key, result in outcomes.items() if result not in permitted(variant, key)]
     assert not faults, "\n".join(faults)

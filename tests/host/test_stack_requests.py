@@ -34,19 +34,22 @@ class Stack:
     def warnings(self, *args, **members):
         return "\n".join(warning["Message"] for warning in self.put(*args, **members)["Warnings"])
 
+    def refusal(self, file, **members):
+        return "\n".join(error["Message"] for error in self.put(file, 400, **members)["Errors"])
+
     def spec(self, service):
         return self.caller.get(f"/services/{self.name}_{service}")["Spec"]
 
-    def shoal(self, *args, cwd=None):
+    def shoal(self, *args, cwd=None, status=0):
         done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{self.host.sock}", *args, self.name], cwd=cwd,
                               env={"HOME": str(self.host.root)}, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done
+        assert done.returncode == status, done
         return done.stdout + done.stderr
 
-    def plan(self, file):
+    def plan(self, file, status=0):
         path = self.host.root / f"{self.name}.yaml"
         path.write_text(json.dumps(file))
-        return self.shoal("stack", "plan", "--resolve-image=never", "-c", path)
+        return self.shoal("stack", "plan", "--resolve-image=never", "-c", path, status=status)
 
     def drift(self):
         return self.caller.get(self.path)["Drift"]
@@ -71,6 +74,37 @@ def send(stack, method, path, body=None):
         return response.status, " ".join(response.headers.get_all("Warning", []))
 
 
+def test_warnings_and_errors_reach_the_terminal_escaped(host, tmp_path):
+    odd, escaped = "a\x1b[2J\nb", r"a\x1b[2J\nb"
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"web": {**IDLE, "ports": [odd], odd: 1}}}))
+    for args in (["service", "create", "-d", "--no-resolve-image", "--replicas=0", f"--label=shoal.{odd}=1", IMAGE],
+                 ["stack", "config", "-c", "compose.yaml"]):
+        said = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{host.sock}", *args], cwd=tmp_path, env={},
+                              capture_output=True, text=True, check=False).stderr
+        assert escaped in said and "\x1b" not in said and "\nb" not in said
+
+
+def test_unset_variables_are_all_listed_and_nothing_is_deployed(host, tmp_path):
+    stack = Stack(host)
+    web = {**IDLE, "env_file": "web.env", "environment": {"A": "$IN_YAML", "B": "${OPTIONAL:-}"}}
+    files = {"compose.yaml": json.dumps({"services": {"web": web}}), ".env": "\nA=x$IN_DOTENV", "web.env": "C=$IN_FILE"}
+    expected = [(".env", 2, "A"), ("compose.yaml", 1, "IN_YAML"), ("web.env", 1, "C")]
+    named = re.compile(r"the (?:variable|value of) (\w+) (?:uses a variable that )?is not set")
+    for query in "", "dry-run=1":
+        errors = stack.put({}, 400, query, Files=files)["Errors"]
+        assert [(error["File"], error["Line"], named.match(error["Message"])[1]) for error in errors] == expected
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    for command in ["deploy", stack.name], ["plan", stack.name], ["config"]:
+        done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{host.sock}", "stack", *command, "-c",
+                               "compose.yaml"], cwd=tmp_path, env={}, capture_output=True, text=True, check=False)
+        assert done.returncode == 1
+        assert named.findall(done.stderr) == [name for _, _, name in expected]
+        assert "IN_DOTENV" not in done.stderr and "IN_FILE" not in done.stderr  # Each could be a part of a password.
+    assert stack.caller.ask("GET", stack.path)[0] == 404
+    stack.put({}, 201, Files=files, Variables=dict.fromkeys(["IN_DOTENV", "IN_YAML", "IN_FILE"], ""))
+
+
 def test_an_unclear_request_changes_no_stack(stack):
     stack.put({"services": {"a": IDLE, "b": IDLE}}, 201)
     one = {"services": {"a": IDLE}}
@@ -81,7 +115,7 @@ def test_an_unclear_request_changes_no_stack(stack):
     assert stack.caller.get(stack.path)["Version"] == 1
     assert "ignored: Env" in stack.warnings(one, query="dry-run=True", Env={"A": "1"}, Images={})
     assert f"service {stack.name}_b keeps running" in stack.warnings(one, query="prune=false", DryRun=None)
-    assert stack.warnings(one) == ""
+    assert stack.warnings(one, query="prune=0") == ""
     assert "remove" in [o["Action"] for o in stack.put(one, query="prune")["Objects"]]
 
 
@@ -155,18 +189,34 @@ def test_the_documented_parameters_are_known(stack):
         assert re.findall(r'unknown query parameter "?([\w-]+)', text)[:1] == ["last"], (name, text)
 
 
-def test_a_changed_network_is_a_warning_in_plans_and_deployments_and_is_drift(stack):
-    file = {"services": {"a": IDLE}}
+def test_a_changed_network_is_refused_in_plans_and_deployments(stack):
+    file = {"services": {"a": IDLE},
+            "networks": {"default": {"labels": {"a": "b"}, "ipam": {"config": [{"subnet": "10.87.0.0/24"}]}}}}
     stack.put(file, 201)
+    for settings, keys in (({"internal": True, "driver_opts": {"encrypted": ""}}, "internal, driver_opts"),
+                           ({"ipam": {"config": [{"subnet": "10.86.0.0/24"}]}, "labels": {"a": "c"}}, "ipam, labels")):
+        changed = {"services": {"a": IDLE, "b": IDLE}, "networks": {"default": settings}}
+        for text in stack.plan(changed, 1), stack.refusal(changed, query="dry-run"), stack.refusal(changed):
+            assert f"cannot change {keys} of the existing network {stack.name}_default" in text
+    assert stack.caller.ask("GET", f"/services/{stack.name}_b")[0] == 404 and stack.drift() == []
     file["networks"] = {"default": {"driver": "overlay", "enable_ipv4": True, "ipam": {"driver": "default"}}}
-    assert stack.warnings(file) == "" and stack.drift() == []
-    file["networks"] = {"default": {"internal": True, "driver_opts": {"encrypted": ""}}}
-    for text in stack.plan(file), stack.warnings(file, query="dry-run"), stack.warnings(file), stack.warnings(file):
-        assert f"network {stack.name}_default keeps its settings for internal, driver_opts" in text
+    assert stack.warnings(file) == ""
     drift, = stack.drift()
-    assert drift["Network"] == f"{stack.name}_default"
-    assert {"Field": "Internal", "From": "true", "To": "false"} in drift["Changes"]
+    assert drift["Network"] == f"{stack.name}_default" and "Labels.a" in [c["Field"] for c in drift["Changes"]]
     assert f"network {stack.name}_default has other settings" in stack.shoal("stack", "export")
+
+
+def test_a_plain_bridge_becomes_an_overlay_network_unless_it_exists(host, stack):
+    host.docker("network", "create", "--scope=swarm", "--driver=bridge", f"{stack.name}_old",
+                f"--label=com.docker.stack.namespace={stack.name}")
+    networks = {"new": {"driver": "bridge"}, "old": {"driver": "bridge"},
+                "local": {"driver": "bridge", "driver_opts": {"com.docker.network.bridge.enable_icc": "true"}}}
+    file = {"services": {"a": {**IDLE, "networks": list(networks)}}, "networks": networks}
+    assert stack.warnings(file) == stack.warnings(file) == ""
+    drivers = [stack.caller.get(f"/networks/{stack.name}_{name}")["Driver"] for name in networks]
+    assert drivers == ["overlay", "bridge", "bridge"]
+    networks["old"] = {}
+    assert "cannot change driver of the existing network" in stack.refusal(file)
 
 
 def test_a_stack_of_docker_has_the_networks_of_its_file(host, stack, tmp_path):
@@ -177,22 +227,45 @@ def test_a_stack_of_docker_has_the_networks_of_its_file(host, stack, tmp_path):
     assert stack.warnings(file) == "" and stack.drift() == []
 
 
-def test_a_volume_with_other_options_is_reported_until_it_is_removed(host, stack):
+def test_other_options_of_a_volume_are_refused_until_it_is_removed(host, stack, tmp_path):
     def file(size):
         return {"services": {"a": {**IDLE, "volumes": ["data:/data"]}},
                 "volumes": {"data": {"driver_opts": {"type": "tmpfs", "device": "tmpfs", "o": f"size={size}"}}}}
 
+    def status(size):
+        return stack.caller.ask("PUT", f"{stack.path}?resolve-image=never&dry-run",
+                                {"Files": {"compose.yaml": json.dumps(file(size))}})[0]
+
+    def create():
+        host.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=1m", volume)
+
     volume = f"{stack.name}_data"
-    host.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=1m", volume)
-    wait_for("the node's report", lambda: "other driver_opts" in stack.warnings(file("2m"), query="dry-run"))
+    create()
+    wait_for("the node's report", lambda: status("2m") == 400)
     assert stack.warnings(file("1m"), 201) == "" and stack.drift() == []
-    for text in stack.plan(file("2m")), stack.warnings(file("2m")), stack.warnings(file("2m")):
-        assert f"volume {volume} exists with other driver_opts on node" in text
-    assert stack.drift() == [{"Service": "", "Volume": volume, "State": "changed"}]
-    assert stack.warnings(file("1m")) == ""
-    assert "exists with other driver_opts" in stack.warnings(file("2m"))
+    (tmp_path / "stack.yml").write_text(json.dumps(file("2m")))
+    by_docker = subprocess.run(["docker", "-H", f"unix://{host.sock}", "stack", "deploy", "--resolve-image=never", "-c",
+                                tmp_path / "stack.yml", stack.name], capture_output=True, text=True, check=False)
+    for text in stack.plan(file("2m"), 1), stack.refusal(file("2m")), by_docker.stderr:
+        assert f"cannot change driver_opts of volume {volume}, which exists on node" in text
+    assert "cannot change driver_opts" in stack.refusal({**file("1m"), "volumes": {"data": {}}})
     host.docker("volume", "rm", volume)
-    wait_for("no drift", lambda: not stack.drift())
+    wait_for("the node's report", lambda: status("2m") == 200)
+    stack.put(file("2m"))
+    create()
+    wait_for("drift", lambda: stack.drift() == [{"Service": "", "Volume": volume, "State": "changed"}])
+    assert f"volume {volume} exists with other driver_opts on node" in stack.warnings(file("2m"))
+    host.docker("service", "scale", "--detach", f"{stack.name}_a=0")
+
+
+def test_another_driver_for_the_volume_of_a_plugin_is_refused(stack):
+    def file(**volume):
+        return {"services": {"a": {**IDLE, "volumes": ["data:/data"]}}, "volumes": {"data": volume}}
+
+    stack.put(file(driver="one"), 201)
+    assert "cannot change driver of volume" in stack.refusal(file(driver="two"))
+    assert "cannot change driver_opts of volume" in stack.refusal(file(driver="one", driver_opts={"a": "b"}))
+    stack.put(file(driver="two", name="other"))
 
 
 def test_an_external_volume_that_no_node_has_is_a_warning(host, stack):
@@ -229,7 +302,7 @@ def test_a_generated_file_keeps_a_peer_of_another_stack(host, stack, tmp_path):
         "db": {**IDLE, "deploy": {"replicas": 0, "labels": rules}}, "eu_web": IDLE}}))
     host.docker("stack", "deploy", "--resolve-image=never", "-c", str(path), stack.name)
     stack.shoal("stack", "export", "--generate", "-o", tmp_path / "out")
-    stack.shoal("stack", "deploy", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
+    stack.shoal("stack", "deploy", "-d", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
     assert {stack.spec("db")["Labels"][label] for label in rules} == {"eu/web:80/tcp, us_web, db"}
 
 
@@ -258,11 +331,12 @@ def test_the_placeholder_never_becomes_a_secret(host, stack, tmp_path):
     (tmp_path / "compose.yaml").write_text(json.dumps({
         "version": "3.9", "services": {"a": {**IDLE, "secrets": ["s"]}},
         "secrets": {"s": {"file": "password", "labels": {"shoal.rotate": "true"}}}}))
-    stack.shoal("stack", "deploy", "--resolve-image=never", "-c", "compose.yaml", cwd=tmp_path)
+    stack.shoal("stack", "deploy", "-d", "--resolve-image=never", "-c", "compose.yaml", cwd=tmp_path)
     before = stack.caller.get(f"/secrets/{stack.name}_s")
     assert "A secret is withheld from password" in stack.shoal("stack", "export", "-o", tmp_path / "out")
     for name in stack.name, "copy":
-        done = host.daemon.run("stack", "deploy", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml", name)
+        done = host.daemon.run("stack", "deploy", "-d", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml",
+                               name)
         assert done.returncode and WITHHELD in done.stderr, done
     data = base64.b64encode(f"A={WITHHELD}\n".encode()).decode()
     assert stack.caller.ask("POST", "/secrets/create", {"Name": "other", "Data": data})[0] == 400
@@ -279,7 +353,7 @@ def test_a_withheld_secret_keeps_the_value_that_a_rollback_restored(host, stack,
     for content, status in ("right", 201), ("wrong", 200):
         file = {"services": {"a": service}, "secrets": {"s": {"content": content, "labels": {"shoal.rotate": "true"}}}}
         stack.put(file, status, "wait&progress=0")
-    stack.caller.post(f"{stack.path}/rollback?wait&progress=0", None)
+    stack.caller.post(f"{stack.path}/rollback?wait&progress=0&restore-secrets", None)
     stack.shoal("stack", "export", "-o", tmp_path / "out")
     assert "Secrets" not in stack.shoal("stack", "plan", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
     source = stack.caller.get(stack.path)["Source"]

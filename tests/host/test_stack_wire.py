@@ -181,7 +181,8 @@ def aligned(kept):
 
 def run(argv, cwd):
     return subprocess.run(argv, cwd=cwd, capture_output=True, text=True, timeout=60, check=False,
-                          env={"PATH": "/usr/bin:/bin", "TAG": "7", "EMPTY": "", "HOME": "/root"})
+                          # `docker stack config` writes the $x of an env_file without escaping it.
+                          env={"PATH": "/usr/bin:/bin", "TAG": "7", "EMPTY": "", "HOME": "/root", "x": ""})
 
 
 def differences(a, b, path=""):
@@ -332,6 +333,8 @@ DIFFERENT = {
     # Docker drops these two in silence.
     "tmpfs": "Mounts",
     "oom": "OomScoreAdj",
+    # The name is an alias; docker ignores it.
+    "container_name": "Aliases",
     # Maps merge in depth; docker puts one network in place of the other.
     "sections_merged": "networks.st_n.Labels",
     # A test is one command; docker appends the second to the first.

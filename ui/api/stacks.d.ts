@@ -1,7 +1,7 @@
 // The objects of the routes under /stacks. This file is only for the type checker.
 
 interface Source { ComposeFiles: string[]; Files: Labels; BinaryFiles: Labels; Variables: Labels; Profiles: string[]; Directory?: string;
-  Built?: boolean; Shipped: Labels }
+  Built?: boolean; EarlierSyntax?: boolean; Shipped: Labels }
 interface Finding { File?: string; Line?: number; Column?: number; Message: string; warning?: boolean }
 interface StackObject { Kind: string; Name: string; ID?: string; Action?: string }
 interface StackSummary { Name: string; Version?: number; UpdatedAt?: string; Services?: number; RunningTasks?: number; DesiredTasks?: number; Expiry?: StackExpiry }
@@ -12,7 +12,8 @@ interface Stack {
   Drift?: { Service: string; Network?: string; Volume?: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
 }
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; Person?: Person; RollbackOf?: number; Automatic?: boolean;
-  Result: string; Message?: string; Failure?: TaskFailure; RollingBack?: boolean; Commit?: Commit; ChangedServices?: string[] }
+  Result: string; Message?: string; Failure?: TaskFailure; RollingBack?: boolean; Commit?: Commit; ChangedServices?: string[];
+  Current?: boolean; Source?: Partial<Source> }
 interface TaskFailure { Service: string; TaskID: string; Reason: string; Summary: string; HealthOutput?: string; Advice?: string }
 interface Commit { ID: string; Subject?: string; Warnings?: string }
 interface FollowSpec {

@@ -9,7 +9,7 @@
  * Runs in: `shoald`, as root; `shoal`
  * Covers: base/addr.c:*_parse base/parse.c base/signal.c base/id.c:hex_decode
  * Covers: base/log.c:log_level_parse base/stream/stream_address.c:*_parse base/text/base64.c
- * Covers: base/text/encoding.c base/text/pattern.c base/text/utf8.c
+ * Covers: base/text/encoding.c base/text/lines.c base/text/pattern.c base/text/utf8.c
  * Covers: model/value/token.c:*_parse,*_format,*_decode model/value/generic.c:*_parse
  * Covers: model/value/external_ca.c model/swarm/grant.c model/netpolicy/netpolicy.c:*_parse
  * Covers: model/host/userns.c:*_parse model/wire/trace.c:*_parse model/wire/publish_on.c:*_parse
@@ -19,7 +19,7 @@
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c
  * Covers: model/swarm/task_defaults.c model/value/backup_labels.c:retention_*
- * Covers: model/swarm/proxy_front.c:*_parse model/value/lifetime.c
+ * Covers: model/swarm/proxy_front.c:*_parse model/value/lifetime.c model/service/tmpfs.c
  * Options: -max_len=1024
  */
 #include <sys/stat.h>
@@ -34,6 +34,7 @@
 #include "base/stream/stream_impl.h"
 #include "base/text/base64.h"
 #include "base/text/encoding.h"
+#include "base/text/lines.h"
 #include "base/text/pattern.h"
 #include "base/text/utf8.h"
 #include "builder/cache/cache_impl.h"
@@ -45,6 +46,7 @@
 #include "model/host/userns.h"
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/mount.h"
+#include "model/service/tmpfs.h"
 #include "model/swarm/proxy_front.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/task_defaults.h"
@@ -98,6 +100,17 @@ static void address_try(const char *text)
 	(void)publish_address_parse(text, &(struct publish_address){0});
 }
 
+/* Options that are valid as text are also valid as lists. */
+static void tmpfs_try(const char *text)
+{
+	CLEANUP(strs_done) struct strs options = {0};
+	struct mount m = {0};
+
+	if (mount_tmpfs_parse(text, &m, &e) == 0)
+		assert(mount_tmpfs_options(m.tmpfs, &options, &e) == 0);
+	table_done(&mount_table, &m);
+}
+
 static void scalar_try(const char *text)
 {
 	mode_t mode = S_IFDIR | 0640;
@@ -119,6 +132,7 @@ static void scalar_try(const char *text)
 	(void)log_level_parse(text, &(enum log_level){0});
 	(void)task_state_parse(text, &(enum task_state){0});
 	(void)port_protocol_parse(text, &(enum port_protocol){0});
+	tmpfs_try(text);
 	(void)fuzz_accepted(node_availability_parse(text, &(enum node_availability){0}, &e), &e);
 }
 
@@ -143,6 +157,11 @@ static void encoding_try(const char *text)
 	if (fuzz_accepted(encoding_to_utf8("file", &file, &e), &e))
 		assert(strlen(buf_text(&file)) == file.len &&
 		       utf8_is_valid(buf_text(&file), file.len));
+	text_line_ends_convert(&file);
+	assert(text_length_without_end(text, len) <= len);
+	(void)fuzz_accepted(text_lines_docker("file", text, len, &(struct text_lines){0}, &e), &e);
+	if (fuzz_accepted(text_value_read("file", &file, &e), &e))
+		assert(!strpbrk(buf_text(&file), "\r\n"));
 }
 
 static void token_try(const char *text)

@@ -41,7 +41,11 @@ int command_send(const struct control_request *r)
 
 	table_done(&control_answer_table, &answer);
 	refusal = (struct err)ERR_INIT;
+	history.undoing = r->to_good || r->op == CONTROL_STACK_ROLLBACK ? UNDO_TO_GOOD
+			  : r->rollback                                 ? UNDO_TO_PREVIOUS
+									: UNDO_NOTHING;
 	rc = request_call(r, &answer, &refusal);
+	history.undoing = UNDO_NOTHING;
 	if (rc == 0 && answer.stack && answer.stack->errors.n)
 		rc = err_set(&refusal, -EINVAL, "%s", answer.stack->errors.v[0].message);
 	if (rc < 0)
@@ -476,8 +480,11 @@ bool stack_rollback(void)
 	command_begin("stack rollback");
 	stack_rollback_begin(false);
 	if (stack_write(CONTROL_STACK_ROLLBACK, &(struct stack_request){0}) < 0) {
+		bool repeated = strstr(refusal.msg, "has already been rolled back") != NULL;
+
 		EACH_APP (a)
-			if (history.stack_back[a->role])
+			if (history.stack_back[a->role] &&
+			    !(repeated && a->shown == history.stack_back[a->role]))
 				check_refusal(command, refusal.msg);
 		return false;
 	}

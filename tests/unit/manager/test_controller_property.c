@@ -55,6 +55,16 @@ static bool is_rolled_back(const struct service *s, const struct task *t)
 	       t->template_version != s->template_version;
 }
 
+/* A pause stops the new task `other`. Its update is void if `kept` meets the new constraints later.
+ */
+static bool is_needless(struct controllers *c, const struct service *s, const struct task *other,
+			const struct task *kept)
+{
+	return other->update && !other->update->up && !task_is_wanted(other) &&
+	       kept->template_version != s->template_version &&
+	       service_task_is_current(c->store, s, kept);
+}
+
 /* Returns true if the task is the last of its slot or node, and its policy allows no restart. */
 static bool has_ended(struct controllers *c, const struct task *t)
 {
@@ -73,7 +83,8 @@ static bool has_ended(struct controllers *c, const struct task *t)
 	while ((other = store_walk_next(&w)))
 		if (task_same_place(t, other) && task_iteration(t) == task_iteration(other) &&
 		    other->desired != TASK_REMOVE && other->o.created > t->o.created &&
-		    !is_abandoned(other) && !is_rolled_back(s, other))
+		    !is_abandoned(other) && !is_rolled_back(s, other) &&
+		    !is_needless(c, s, other, t))
 			return false;
 	return true;
 }
@@ -197,14 +208,16 @@ static void check_converged(struct controllers *c)
 			assert_int_equal(s->endpoint.vips.n, 1);
 	}
 	store_walk_kind(&w, c->store, KIND_TEMPLATE);
-	while ((template = store_walk_next(&w)))
-		assert_true(store_service(c->store, template->service) &&
-			    (store_service(c->store, template->service)->template_version ==
-				     template->template_version ||
-			     service_good_template(store_service(c->store, template->service)) ==
-				     template->template_version ||
-			     store_template_users(c->store, template->service,
-						  template->template_version)));
+	while ((template = store_walk_next(&w))) {
+		const struct service *owner = store_service(c->store, template->service);
+		uint64_t version = template->template_version;
+
+		assert_true(owner && (owner->template_version == version ||
+				      service_good_template(owner) == version ||
+				      (service_is_untried(owner) &&
+				       owner->deployment->good_template == version) ||
+				      store_template_users(c->store, template->service, version)));
+	}
 }
 
 /* Removes unmet dependencies, since the awaited service may have been removed or have exited. */

@@ -20,13 +20,13 @@ static void a_rollback_skips_failed_versions_and_repeating_it_changes_nothing(vo
 	release(4, DEPLOYMENT_PROGRESSING);
 	release(5, DEPLOYMENT_FAILED);
 	assert_history("1:succeeded 2:succeeded 3:failed 4:superseded 5:failed");
-	for (int i = 0; i < 3; i++) {
+	for (int i = 0; i < 2; i++) {
 		assert_done(restore("ci", 0));
 		assert_string_equal(web()->env.v[0], "V=2");
 		assert_true(result->version == 6 && result->restores == 2 && result->changed == !i);
-		if (i)
-			conclude("shop_web", DEPLOYMENT_SUCCEEDED);
 	}
+	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
+	assert_fails(restore("ci", 0), -EINVAL, "nothing was changed");
 	assert_history("1:succeeded 2:succeeded 3:failed 4:superseded 5:rolled-back 6:succeeded");
 	assert_done(restore("ci", 3));
 	assert_true(warned("version 3 of stack shop has failed"));
@@ -39,7 +39,7 @@ static void a_rollback_is_refused_if_all_earlier_versions_have_failed(void **sta
 {
 	release(1, DEPLOYMENT_FAILED);
 	release(2, DEPLOYMENT_FAILED);
-	assert_fails(restore("ci", 0), -ENOENT, "all its earlier versions have failed");
+	assert_fails(restore("ci", 0), -ENOENT, "none of its earlier versions has succeeded");
 }
 
 static void an_unfinished_rollback_still_rules_out_what_it_has_undone(void **state)
@@ -202,6 +202,15 @@ static void a_creation_that_waited_in_vain_resumes_when_its_dependency_comes(voi
 	assert_history("1:failed 2:failed 3:progressing");
 }
 
+static void a_rollback_releases_an_unchanged_service_that_waits_for_a_dependency(void **state)
+{
+	pair_deploy("V=1", "V=1");
+	pair_deploy("V=2", "V=1");
+	assert_true(service_is_held(service_of("shop_web")));
+	assert_done(restore("ci", 1));
+	assert_false(service_is_held(service_of("shop_web")));
+}
+
 static void migration_deploy(const char *members)
 {
 	add("job", members);
@@ -356,6 +365,7 @@ int main(void)
 		STACK_TEST(versions_of_an_earlier_release_get_the_results_of_their_services),
 		STACK_TEST(a_paused_service_resumes_only_when_its_dependency_is_replaced),
 		STACK_TEST(a_creation_that_waited_in_vain_resumes_when_its_dependency_comes),
+		STACK_TEST(a_rollback_releases_an_unchanged_service_that_waits_for_a_dependency),
 		STACK_TEST(a_rollback_runs_no_job_but_the_next_deployment_does),
 		STACK_TEST(a_failed_update_of_a_job_is_no_good_version_after_the_next),
 		STACK_TEST(a_rollback_on_failure_undoes_only_its_own_deployment_once),
