@@ -64,6 +64,8 @@ struct tunnel_test {
 	bool peer_probe_arrived;
 	bool peer_large_probe_arrived;
 
+	bool peer_was_alive; /* a request for a report has said so since this test began */
+
 	bool probes_port; /* it also sends port probes */
 	bool port_open;   /* one of those has a response */
 
@@ -420,7 +422,8 @@ static void tests_choose(struct tunnel_tester *t)
 		test.large_unanswered =
 			test.request.size &&
 			(full || unwatched || t->rounds % LIMIT_TUNNEL_LARGE_ROUNDS == 0);
-		test.failure_is_confirmed = failed && (last->failure_is_confirmed || target->alive);
+		test.failure_is_confirmed =
+			failed && (last->failure_is_confirmed || last->peer_was_alive);
 		test.loss_direction = last ? loss_direction_of(last) : TUNNEL_EITHER;
 		if (full || i / TUNNEL_KINDS == sample)
 			*LIST_ADD(&tests) = test;
@@ -603,6 +606,13 @@ void engine_tunnels_test(struct engine *engine, const struct tunnel_targets *tar
 		table_done(&tunnel_targets_table, &t->targets);
 		table_copy(&tunnel_targets_table, &t->targets, targets);
 	}
+	LIST_EACH (target, &t->targets.list)
+		for (enum tunnel_kind kind = 0; target->alive && kind < TUNNEL_KINDS; kind++) {
+			struct tunnel_test *test = test_find(t, str_or_empty(target->node), kind);
+
+			if (test)
+				test->peer_was_alive = true;
+		}
 	t->done = done;
 	t->arg = arg;
 	if (uv_is_active((uv_handle_t *)&t->timer)) /* the round is about to end */

@@ -64,12 +64,11 @@ static void round_done(void *arg)
 	*(bool *)arg = true;
 }
 
-/* Runs a round with the first `n` peers as targets, and returns its report. */
-static const struct tunnel_report *round_run(size_t n, bool alive)
+/* Requests a report, with the first `n` peers as targets. */
+static void round_request(size_t n, bool alive, bool *done)
 {
 	struct tunnel_target list[PEERS];
 	struct tunnel_targets targets = extras;
-	bool done = false;
 
 	for (size_t i = 0; i < PEERS; i++) {
 		list[i] = (struct tunnel_target){.node = peers[i].node,
@@ -83,8 +82,16 @@ static const struct tunnel_report *round_run(size_t n, bool alive)
 	targets.list.v = list;
 	targets.list.n = n;
 	mesh_network(engine->networks)->up = has_overlay; /* only while the round lists overlays */
-	engine_tunnels_test(engine, &targets, round_done, &done);
+	engine_tunnels_test(engine, &targets, round_done, done);
 	mesh_network(engine->networks)->up = false;
+}
+
+/* Runs a round, and returns its report. */
+static const struct tunnel_report *round_run(size_t n, bool alive)
+{
+	bool done = false;
+
+	round_request(n, alive, &done);
 	while (!done)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	return engine_tunnels_report(engine);
@@ -179,6 +186,20 @@ static void probes_and_reports_are_bounded_if_every_test_fails(void **state)
 	for (size_t i = 0; i < PEERS; i++)
 		assert_int_equal(peers[i].small + peers[i].large,
 				 i < TARGETS ? 2 * LIMIT_TUNNEL_ATTEMPTS : 0);
+}
+
+static void a_request_during_a_round_can_show_that_the_other_daemon_ran(void **state)
+{
+	bool done = false;
+
+	peers[0].silent = true;
+	round_request(1, false, &done);
+	while (!peers[0].small)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	round_request(1, true, &done);
+	while (!done)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	assert_string_equal(tunnel_report_state(round_run(1, false)), "failed");
 }
 
 static void a_failure_is_confirmed_only_if_it_recurs_and_the_other_daemon_ran(void **state)
@@ -297,6 +318,7 @@ int main(void)
 		CASE(an_idle_node_rarely_sends_probes),
 		CASE(a_node_that_others_may_not_test_finds_in_two_rounds_that_it_is_cut_off),
 		CASE(probes_and_reports_are_bounded_if_every_test_fails),
+		CASE(a_request_during_a_round_can_show_that_the_other_daemon_ran),
 		CASE(a_failure_is_confirmed_only_if_it_recurs_and_the_other_daemon_ran),
 		CASE(a_source_that_the_filter_would_refuse_fails_the_test),
 		CASE(the_source_of_requests_and_responses_is_checked),
