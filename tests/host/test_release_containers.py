@@ -6,6 +6,7 @@ import outside
 import pytest
 from disklib import own_daemon
 from enginelib import IMAGE
+from releases import RELEASES
 
 pytestmark = [*needs.ENGINE, pytest.mark.slow, pytest.mark.peers]
 
@@ -15,7 +16,7 @@ FIELDS = ("{{.Id}} {{.Name}} {{.Image}} {{.Created}} {{.State.Status}} {{.State.
 NAMES = ("running", "created", "exited-1", "exited-2", "exited-3")
 
 
-@pytest.mark.parametrize("release", ["f5df94b", "c94a4e5", "4b21d13e", "3c72b06d"])
+@pytest.mark.parametrize("release", RELEASES)
 def test_containers_of_a_release_keep_their_settings_and_data(tmp_path, monkeypatch, release):
     monkeypatch.setattr(enginelib, "SHOALD", outside.release_programs(release) / "shoald")
     with own_daemon(tmp_path) as host:
