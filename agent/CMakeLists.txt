@@ -1,1 +1,1 @@
-shoal_library(agent DEPS builder net registry image container model base YAML ZLIB)
+shoal_library(agent DEPS builder net registry image container model base LDNS YAML ZLIB)

@@ -37,6 +37,16 @@ find_package(BZip2 REQUIRED) # Debian 12 has no pkg-config file for it
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 # Only a few of its functions are used, and the shared library would slow down every start.
 find_library(UNISTRING_ARCHIVE libunistring.a REQUIRED)
+# These are linked statically for the same reason.
+pkg_check_modules(LDNS REQUIRED IMPORTED_TARGET ldns)
+find_library(LDNS_ARCHIVE libldns.a HINTS ${LDNS_LIBRARY_DIRS} REQUIRED)
+set_target_properties(PkgConfig::LDNS PROPERTIES
+	INTERFACE_LINK_LIBRARIES "${LDNS_ARCHIVE};PkgConfig::OPENSSL")
+pkg_check_modules(CJOSE REQUIRED IMPORTED_TARGET cjose)
+find_library(CJOSE_ARCHIVE libcjose.a HINTS ${CJOSE_LIBRARY_DIRS} REQUIRED)
+set_target_properties(PkgConfig::CJOSE PROPERTIES
+	INTERFACE_LINK_LIBRARIES "${CJOSE_ARCHIVE};PkgConfig::JANSSON;PkgConfig::OPENSSL"
+	INTERFACE_LINK_OPTIONS LINKER:--wrap=cjose_get_dealloc) # see base/crypt/jose.c
 if(SHOAL_TESTS)
 	pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 	pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)

@@ -27,15 +27,12 @@ enum dns_operation {
 	DNS_DELETE, /* only the record with this value */
 };
 
-/* The server applies all changes of an update, or none. */
+/* The server applies all changes of an update, or none. A zeroed one is empty. */
 struct dns_update {
-	struct buf prerequisites, changes;
-	unsigned n_prerequisites, n_changes;
+	struct ldns_struct_pkt *packet;
+	unsigned n_changes;
+	bool failed; /* a name or value is invalid */
 };
-#define DNS_UPDATE_INIT                                                    \
-	{                                                                  \
-		BUF_INIT(DNS_MESSAGE_MAX), BUF_INIT(DNS_MESSAGE_MAX), 0, 0 \
-	}
 
 /* Appends an operation on a record whose type is TXT or CNAME. */
 void dns_update_append(struct dns_update *u, enum dns_operation operation, const char *name,
@@ -52,7 +49,8 @@ void dns_update_done(struct dns_update *u);
 void dns_request_query(struct dns_request *r, const char *name, enum dns_type type);
 /* Like dns_request_query(), but the server must answer from its own zones. */
 void dns_request_lookup(struct dns_request *r, const char *name, enum dns_type type);
-void dns_request_update(struct dns_request *r, const char *zone, const struct dns_update *u);
+/* Moves the operations out of `u`. */
+void dns_request_update(struct dns_request *r, const char *zone, struct dns_update *u);
 void dns_request_sign(struct dns_request *r, const struct dns_credentials *key, int64_t now_s);
 
 /*

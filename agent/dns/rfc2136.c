@@ -121,7 +121,7 @@ static int placeholders_remove(const struct record_change *c, const char *zone,
 /* Adds the record, and does so without placeholders if the server refuses them. */
 static int record_add(const struct record_change *c, const char *zone, struct err *e)
 {
-	auto_update full = DNS_UPDATE_INIT, plain = DNS_UPDATE_INIT;
+	auto_update full = {0}, plain = {0};
 	struct err why = ERR_INIT;
 	const int rc = placeholders_add(c, zone, &full, &why);
 	const bool needed = full.n_changes > 0;
@@ -141,7 +141,7 @@ static int record_add(const struct record_change *c, const char *zone, struct er
 
 static int record_remove(const struct record_change *c, const char *zone, struct err *e)
 {
-	auto_update u = DNS_UPDATE_INIT;
+	auto_update u = {0};
 
 	return placeholders_remove(c, zone, &u, e) < 0 ? e->code : update_send(c, zone, &u, e);
 }

@@ -321,7 +321,7 @@ static bool name_is_unchanged(struct sync_run *r, char *name)
 
 int rfc2136_write(struct sync_run *r, const struct sync_batch *b, struct err *e)
 {
-	CLEANUP(dns_update_done) struct dns_update u = DNS_UPDATE_INIT;
+	CLEANUP(dns_update_done) struct dns_update u = {0};
 	CLEANUP(dns_call_done) struct dns_call call = DNS_CALL_INIT;
 
 	for (size_t i = 0; i < b->n; i++)

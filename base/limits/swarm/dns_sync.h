@@ -7,6 +7,7 @@
 #define LIMIT_DNS_SYNC_NAMES 3000u   /* marked in one zone, above which none is added */
 #define LIMIT_DNS_SYNC_PIPELINE 100u /* queries that are sent to a name server at once */
 #define LIMIT_DNS_SYNC_BATCH 1000u   /* changes of records in one request */
+#define LIMIT_DNS_RECORD 8192u       /* bytes of one record in a response, with its name */
 
 #define LIMIT_CLOUDFLARE_FREE_BATCH 200u      /* the same on Cloudflare's free plan */
 #define LIMIT_CLOUDFLARE_PAGE 5000u           /* records that one request lists */

@@ -3,7 +3,8 @@
  *
  * Input: The responses of name servers to queries and dynamic updates
  * Runs in: `shoald`, as root
- * Covers: agent/dns/message.c:dns_response_*,tsig_*,record*,get*,skip
+ * Covers:
+ * agent/dns/message.c:dns_response_*,tsig_find,tsig_is_valid,reader_*,record_has_*,record_store,field_text
  */
 #include <assert.h>
 #include <string.h>
@@ -20,7 +21,8 @@ static void records_check(const struct buf *response)
 	for (size_t i = 0; i < ARRAY_LEN(types); i++)
 		dns_response_records(response, "a.test", types[i], &z);
 	LIST_EACH (r, &zone_node(&z, "a.test")->records) {
-		assert(memmem(response->p, response->len, r->data.p, r->data.n));
+		if (r->type != DNS_CNAME && r->type != DNS_MX) /* names are decompressed */
+			assert(memmem(response->p, response->len, r->data.p, r->data.n));
 		for (const char *p = r->text; *p; p++)
 			assert(*p >= ' ' && *p <= '~');
 	}

@@ -6,6 +6,7 @@
 #include <openssl/hmac.h>
 
 #include "agent/dns/message.h"
+#include "base/limits/swarm/dns_sync.h"
 
 #define NOW 0x01020304
 #define ADD(b, literal) buf_add(b, literal, sizeof(literal) - 1)
@@ -103,12 +104,99 @@ static void answers_must_have_the_name_and_type(void **state)
 	strs_done(&values);
 }
 
+/* Checks the MAC of a request against RFC 8945, section 4.3. */
+static void every_accepted_algorithm_signs_a_request(void **state)
+{
+	static const char *const names[] = {"hmac-sha1", "hmac-sha224", "hmac-sha256",
+					    "hmac-sha384", "hmac-sha512"};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		auto_request r = {.wire = BUF_INIT(DNS_MESSAGE_MAX)};
+		auto_buf text = BUF_INIT(DNS_MESSAGE_MAX);
+		struct dns_credentials other = key;
+		uint8_t mac[TSIG_MAC_MAX];
+		unsigned n = 0;
+
+		other.algorithm = names[i];
+		dns_request_query(&r, "a.test", DNS_TXT);
+		buf_join(&text, &r.wire);
+		dns_request_sign(&r, &other, NOW);
+		ADD(&text, KEY_NAME CLASS_AND_TTL);
+		buf_addf(&text, "%c%s", (int)strlen(names[i]), names[i]);
+		ADD(&text, "\0\0\0\1\2\3\4\1\x2c\0\0\0\0");
+		HMAC(EVP_get_digestbyname(names[i] + strlen("hmac-")), "secret", 6,
+		     (uint8_t *)text.p, text.len, mac, &n);
+		assert_int_equal(buf_status(&r.wire), 0);
+		assert_int_equal(r.mac_len, n);
+		assert_memory_equal(r.wire.p + r.wire.len - 6 - n, mac, n);
+	}
+}
+
+static void an_update_has_its_zone_prerequisites_and_changes(void **state)
+{
+	static const char expected[] = "\x28\0\0\1\0\1\0\2\0\0"
+				       "\4test\0\0\6\0\1"
+				       "\1a\4test\0\0\xff\0\xfe\0\0\0\0\0\0"
+				       "\1a\4test\0\0\1\0\1\0\0\0\x3c\0\4\xc0\0\2\1"
+				       "\1b\4test\0\0\x10\0\xfe\0\0\0\0\0\3\2hi";
+	auto_request r = {.wire = BUF_INIT(DNS_MESSAGE_MAX)};
+	struct dns_update u = {0};
+
+	dns_update_add(&u, "A.test", DNS_A, 60, "192.0.2.1");
+	dns_update_append(&u, DNS_REQUIRE_UNUSED, "a.test", DNS_CNAME, "ignored.test");
+	dns_update_append(&u, DNS_DELETE, "b.test", DNS_TXT, "hi");
+	dns_request_update(&r, "test", &u);
+	dns_update_done(&u);
+	assert_int_equal(r.wire.len, 2 + sizeof expected - 1);
+	assert_memory_equal(r.wire.p + 2, expected, sizeof expected - 1);
+}
+
+static void a_name_longer_than_253_characters_fails_the_request(void **state)
+{
+	for (size_t n = DNS_NAME_MAX; n <= DNS_NAME_MAX + 1; n++) {
+		auto_request r = {.wire = BUF_INIT(DNS_MESSAGE_MAX)};
+		char name[DNS_NAME_MAX + 2] = "";
+
+		for (size_t i = 0; i < n; i++)
+			name[i] = i % 64 == 63 ? '.' : 'a';
+		dns_request_query(&r, name, DNS_A);
+		dns_request_sign(&r, &key, NOW);
+		assert_int_equal(buf_status(&r.wire) == 0, n == DNS_NAME_MAX);
+	}
+}
+
+static void a_record_above_the_limit_is_not_read(void **state)
+{
+	for (size_t size = LIMIT_DNS_RECORD; size <= LIMIT_DNS_RECORD + 1; size++) {
+		const size_t data =
+			size - 12; /* without the compressed name and the fixed fields */
+		auto_request r = request_make();
+		auto_buf m = response_make(&r, false);
+		auto_strs values = {0};
+		struct err e = ERR_INIT;
+
+		m.len -= sizeof "\0\3\2hi" - 1;
+		buf_addc(&m, (char)(data >> 8));
+		buf_addc(&m, (char)data);
+		for (size_t i = 0; i < data; i++)
+			buf_addc(&m, (char)(i % 256 ? 'x' : MIN_OF(data - i - 1, 255)));
+		dns_response_answers(&m, "a.test", DNS_TXT, &values);
+		assert_int_equal(values.n, size == LIMIT_DNS_RECORD);
+		assert_int_equal(dns_response_check(&m, &r, &key, NOW, &e), -EPROTO);
+		assert_non_null(strstr(e.msg, values.n ? "TSIG" : "more than 8192 bytes"));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_signed_response_is_valid_for_its_request_and_time),
 		TEST(a_changed_or_cut_response_is_refused),
 		TEST(answers_must_have_the_name_and_type),
+		TEST(every_accepted_algorithm_signs_a_request),
+		TEST(an_update_has_its_zone_prerequisites_and_changes),
+		TEST(a_name_longer_than_253_characters_fails_the_request),
+		TEST(a_record_above_the_limit_is_not_read),
 	};
 
 	return RUN_TESTS(tests);
