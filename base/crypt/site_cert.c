@@ -18,7 +18,6 @@
 
 #define SITE_SKEW_NS (300 * NS_PER_SEC)
 #define SITE_SECURITY_BITS 112 /* OpenSSL's level 2, below which HAProxy refuses a chain */
-#define P256_DER_SIGNATURE_MAX 72
 
 void site_cert_done(struct site_cert *c)
 {
@@ -261,38 +260,27 @@ int site_csr_write(const struct pkey *k, const char *host, struct buf *ret, stru
 	return ok ? 0 : err_openssl(e, -EIO, "cannot create a signing request for %s", host);
 }
 
-static bool p256_pair_write(const BIGNUM *a, const BIGNUM *b, uint8_t ret[P256_PAIR_LEN])
+static bool p256_number_get(const struct pkey *k, const char *name, uint8_t ret[P256_NUMBER_LEN])
 {
-	const int n = P256_PAIR_LEN / 2;
+	BIGNUM *number = NULL;
+	bool ok = EVP_PKEY_get_bn_param(k->evp, name, &number) == 1 &&
+		  BN_bn2binpad(number, ret, P256_NUMBER_LEN) == P256_NUMBER_LEN;
 
-	return BN_bn2binpad(a, ret, n) == n && BN_bn2binpad(b, ret + n, n) == n;
+	BN_clear_free(number);
+	return ok;
 }
 
 int pkey_coordinates(const struct pkey *k, uint8_t ret[P256_PAIR_LEN], struct err *e)
 {
-	BIGNUM *x = NULL, *y = NULL;
-	bool ok = EVP_PKEY_get_bn_param(k->evp, OSSL_PKEY_PARAM_EC_PUB_X, &x) == 1 &&
-		  EVP_PKEY_get_bn_param(k->evp, OSSL_PKEY_PARAM_EC_PUB_Y, &y) == 1 &&
-		  p256_pair_write(x, y, ret);
+	bool ok = p256_number_get(k, OSSL_PKEY_PARAM_EC_PUB_X, ret) &&
+		  p256_number_get(k, OSSL_PKEY_PARAM_EC_PUB_Y, ret + P256_NUMBER_LEN);
 
-	BN_free(x);
-	BN_free(y);
 	return ok ? 0 : err_openssl(e, -EIO, "cannot read the public key");
 }
 
-int pkey_sign_es256(const struct pkey *k, const char *text, uint8_t ret[P256_PAIR_LEN],
-		    struct err *e)
+int pkey_private_scalar(const struct pkey *k, uint8_t ret[P256_NUMBER_LEN], struct err *e)
 {
-	uint8_t der[P256_DER_SIGNATURE_MAX] = {0};
-	const uint8_t *p = der;
-	size_t n = sizeof der;
-	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-	bool ok = ctx && EVP_DigestSignInit(ctx, NULL, EVP_sha256(), NULL, k->evp) == 1 &&
-		  EVP_DigestSign(ctx, der, &n, (const uint8_t *)text, strlen(text)) == 1;
-	ECDSA_SIG *sig = ok ? d2i_ECDSA_SIG(NULL, &p, (long)n) : NULL;
+	bool ok = p256_number_get(k, OSSL_PKEY_PARAM_PRIV_KEY, ret);
 
-	ok = sig && p256_pair_write(ECDSA_SIG_get0_r(sig), ECDSA_SIG_get0_s(sig), ret);
-	ECDSA_SIG_free(sig);
-	EVP_MD_CTX_free(ctx);
-	return ok ? 0 : err_openssl(e, -EIO, "cannot sign the request");
+	return ok ? 0 : err_openssl(e, -EIO, "cannot read the private key");
 }

@@ -44,9 +44,9 @@ int site_cert_issue(const struct api_signer *ca, const char *host, int64_t now_n
 /* Appends a signing request for a DNS name, in DER. Returns 0 or -EIO. */
 int site_csr_write(const struct pkey *k, const char *host, struct buf *ret, struct err *e);
 
-#define P256_PAIR_LEN 64 /* two big-endian numbers of 32 bytes */
+#define P256_NUMBER_LEN 32 /* big-endian */
+#define P256_PAIR_LEN 64
 /* Gets the coordinates of a P-256 public key (RFC 7518, section 6.2.1). Returns 0 or -EIO. */
 int pkey_coordinates(const struct pkey *k, uint8_t ret[P256_PAIR_LEN], struct err *e);
-/* Signs with ES256 (RFC 7518, section 3.4). Returns 0 or -EIO. */
-int pkey_sign_es256(const struct pkey *k, const char *text, uint8_t ret[P256_PAIR_LEN],
-		    struct err *e);
+/* Gets the private number of a P-256 key, which the caller must wipe. Returns 0 or -EIO. */
+int pkey_private_scalar(const struct pkey *k, uint8_t ret[P256_NUMBER_LEN], struct err *e);

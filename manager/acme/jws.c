@@ -9,6 +9,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "base/crypt/jose.h"
 #include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/acme.h"
 #include "base/text/base64.h"
@@ -76,48 +77,32 @@ char *jws_certificate_id(const char *chain)
 	return serial ? xasprintf("%s.%s", issuer, serial) : NULL;
 }
 
-/* Returns the text that is signed. */
-static char *jws_input(const char *header, const char *payload)
+/* Converts the compact serialization, which may be NULL, and frees it. */
+static char *jws_flatten(char *compact)
 {
-	auto_free char *a = jws_base64(header, strlen(header));
-	auto_free char *b = jws_base64(payload, strlen(payload));
+	auto_free char *text = compact;
+	const char *header = strsep(&compact, "."), *payload = strsep(&compact, ".");
 
-	return xasprintf("%s.%s", a, b);
-}
-
-static char *jws_flatten(const char *input, const uint8_t *signature, size_t n)
-{
-	auto_free char *text = jws_base64(signature, n);
-	size_t dot = strcspn(input, ".");
-
-	return xasprintf("{\"protected\":\"%.*s\",\"payload\":\"%s\",\"signature\":\"%s\"}",
-			 (int)dot, input, input + dot + 1, text);
+	return text ? xasprintf("{\"protected\":\"%s\",\"payload\":\"%s\",\"signature\":\"%s\"}",
+				header, payload, compact)
+		    : NULL;
 }
 
 char *jws_sign(const struct pkey *k, const struct jws_header *h, const char *payload, struct err *e)
 {
-	auto_free char *url = jws_quote(h->url), *nonce = jws_quote(h->nonce);
-	auto_free char *kid = h->kid ? jws_quote(h->kid) : NULL;
-	auto_free char *header = xasprintf("{\"alg\":\"ES256\",\"%s\":%s,\"nonce\":%s,\"url\":%s}",
-					   kid ? "kid" : "jwk", kid ? kid : h->jwk, nonce, url);
-	auto_free char *input = jws_input(header, payload);
-	uint8_t signature[P256_PAIR_LEN];
+	json_t *identity = h->kid ? json_string(h->kid) : json_loads(h->jwk, 0, NULL);
+	json_auto_t *header = json_pack("{ss so ss ss}", "alg", "ES256", h->kid ? "kid" : "jwk",
+					identity, "nonce", h->nonce, "url", h->url);
 
-	if (pkey_sign_es256(k, input, signature, e) < 0)
-		return NULL;
-	return jws_flatten(input, signature, sizeof signature);
+	return jws_flatten(jose_sign_ecdsa(k, header, payload, e));
 }
 
 char *jws_binding(const struct acme_settings *s, const char *url, const char *jwk, struct err *e)
 {
-	auto_free char *kid = jws_quote(s->eab_id), *quoted = jws_quote(url);
-	auto_free char *header =
-		xasprintf("{\"alg\":\"HS256\",\"kid\":%s,\"url\":%s}", kid, quoted);
-	auto_free char *input = jws_input(header, jwk);
+	json_auto_t *header = json_pack("{ss ss ss}", "alg", "HS256", "kid", s->eab_id, "url", url);
 	CLEANUP(secret_buf_done) struct buf text = secret_buf_make(s->eab_key.n);
-	uint8_t mac[SHA256_LEN];
 	size_t n = 0;
-	char *key;
+	char *key, *ret;
 
 	(void)buf_add(&text, s->eab_key.p, s->eab_key.n);
 	key = base64_decode(buf_text(&text), &n);
@@ -125,7 +110,7 @@ char *jws_binding(const struct acme_settings *s, const char *url, const char *jw
 		(void)err_set(e, -EINVAL, "the key of the external account is not in base64url");
 		return NULL;
 	}
-	crypto_derive(key, n, input, mac);
+	ret = jws_flatten(jose_sign_hmac(key, n, header, jwk, e));
 	mem_burn(key, n);
-	return jws_flatten(input, mac, sizeof mac);
+	return ret;
 }

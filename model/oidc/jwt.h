@@ -14,8 +14,7 @@
 struct jwt {
 	json_t *header, *claims;
 	const struct jwt_algorithm *algorithm;
-	/* These point into the parsed text, so that the credential is not copied. */
-	const char *text, *signature;
+	const char *text; /* borrowed, so that the credential is not copied */
 };
 
 /* Parses a JSON object of bounded complexity without duplicate members. Returns NULL otherwise. */

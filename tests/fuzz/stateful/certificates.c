@@ -108,8 +108,8 @@ int pkey_coordinates(const struct pkey *k, uint8_t ret[P256_PAIR_LEN], struct er
 	return 0;
 }
 
-int pkey_sign_es256(const struct pkey *k, const char *text, uint8_t ret[P256_PAIR_LEN],
-		    struct err *e)
+int pkey_private_scalar(const struct pkey *k, uint8_t ret[P256_NUMBER_LEN], struct err *e)
 {
-	return pkey_coordinates(k, ret, e);
+	memset(ret, 1, P256_NUMBER_LEN);
+	return 0;
 }
