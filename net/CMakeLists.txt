@@ -1,1 +1,1 @@
-shoal_library(net DEPS base UV)
+shoal_library(net DEPS base MNL UV)

@@ -1,13 +1,16 @@
 /*
  * The netlink client.
  *
- * Both the 16-bit attribute length and the batch size are checked while a request is built.
+ * libmnl writes and reads the attributes. The sizes of a request and of its batch are checked while
+ * the request is built.
  */
 #include "net/kernel/netlink.h"
 
 #include <assert.h>
 #include <string.h>
 #include <sys/socket.h>
+
+#include <libmnl/libmnl.h>
 
 #include "net/kernel/netns.h"
 
@@ -55,53 +58,60 @@ int nl_open(int netns_fd, int protocol, int *ret_fd, struct err *e)
 	return 0;
 }
 
+/*
+ * Extends the batch by `n` bytes and their padding, for libmnl to fill. Returns the open message,
+ * or NULL if the bytes do not fit.
+ */
+static struct nlmsghdr *message_extend(struct nl_batch *b, size_t n)
+{
+	const size_t size = MNL_ALIGN(n);
+
+	b->buf.failed |= n > LIMIT_NETLINK_MESSAGE - (b->buf.len - b->message);
+	if (buf_reserve(&b->buf, size) < 0)
+		return NULL;
+	b->buf.len += size;
+	memset(b->buf.p + b->buf.len - MNL_ALIGNTO, 0,
+	       MNL_ALIGNTO); /* libmnl 1.0.4 skips padding */
+	return (struct nlmsghdr *)(b->buf.p + b->message);
+}
+
 void nl_raw(struct nl_batch *b, const void *p, size_t n)
 {
-	static const char zero[NLA_ALIGNTO];
+	struct nlmsghdr *m = n ? message_extend(b, n) : NULL;
 
-	if (n > 0)
-		buf_add(&b->buf, p, n);
-	buf_add(&b->buf, zero, NLA_ALIGN(n) - n);
+	if (m)
+		memcpy(mnl_nlmsg_put_extra_header(m, n), p, n);
 }
 
 void nl_begin(struct nl_batch *b, const char *what, int tolerate, uint16_t type, uint16_t flags,
 	      const void *head, size_t head_len)
 {
-	struct nlmsghdr m = {.nlmsg_type = type, .nlmsg_flags = NLM_F_REQUEST | flags};
+	struct nlmsghdr *m;
 
 	if (b->count == b->cap) {
 		b->cap = b->cap > 0 ? b->cap * 2 : 16;
 		b->steps = xreallocarray(b->steps, b->cap, sizeof(*b->steps));
 	}
 	b->steps[b->count] = (struct nl_step){what, tolerate};
-	m.nlmsg_seq = b->count++;
 	b->message = b->buf.len;
-	nl_raw(b, &m, sizeof(m));
+	m = message_extend(b, sizeof *m);
+	if (m)
+		*m = (struct nlmsghdr){sizeof *m, type, NLM_F_REQUEST | flags, b->count, 0};
+	b->count++;
 	nl_raw(b, head, head_len);
 }
 
 void nl_end(struct nl_batch *b)
 {
 	assert(b->depth == 0);
-	if (!b->buf.failed) {
-		struct nlmsghdr *m = (struct nlmsghdr *)(b->buf.p + b->message);
-
-		m->nlmsg_len = (uint32_t)(b->buf.len - b->message);
-		b->buf.failed = m->nlmsg_len > LIMIT_NETLINK_MESSAGE;
-	}
 }
 
 void nl_attr(struct nl_batch *b, uint16_t type, const void *p, size_t n)
 {
-	struct nlattr a = {.nla_type = type};
+	struct nlmsghdr *m = message_extend(b, MNL_ATTR_HDRLEN + n);
 
-	if (n > LIMIT_NETLINK_MESSAGE) {
-		b->buf.failed = true;
-		return;
-	}
-	a.nla_len = (uint16_t)(NLA_HDRLEN + n);
-	nl_raw(b, &a, sizeof(a));
-	nl_raw(b, p, n);
+	if (m)
+		mnl_attr_put(m, type, n, n ? p : "");
 }
 
 void nl_attr_u8(struct nl_batch *b, uint16_t type, uint8_t v)
@@ -140,12 +150,9 @@ void nl_unnest(struct nl_batch *b)
 {
 	size_t at = b->nest[--b->depth];
 
-	if (!b->buf.failed) {
-		struct nlattr *a = (struct nlattr *)(b->buf.p + at);
-
-		assert(b->buf.len - at <= UINT16_MAX);
-		a->nla_len = (uint16_t)(b->buf.len - at);
-	}
+	if (!b->buf.failed)
+		mnl_attr_nest_end((struct nlmsghdr *)(b->buf.p + b->message),
+				  (struct nlattr *)(b->buf.p + at));
 }
 
 static int send_all(int fd, const struct nl_batch *b, struct err *e)
@@ -193,12 +200,10 @@ static const char *ack_message(const struct nlmsghdr *m)
 
 	if (!(m->nlmsg_flags & NLM_F_ACK_TLVS) ||
 	    !nl_message(m, 0, sizeof(struct nlmsgerr), attrs, NLMSGERR_ATTR_MSG) ||
-	    attrs[NLMSGERR_ATTR_MSG] == NULL)
+	    !attrs[NLMSGERR_ATTR_MSG] ||
+	    mnl_attr_validate(attrs[NLMSGERR_ATTR_MSG], MNL_TYPE_NUL_STRING) < 0)
 		return NULL;
-	return strnlen(nl_data(attrs[NLMSGERR_ATTR_MSG]), nl_len(attrs[NLMSGERR_ATTR_MSG])) <
-			       nl_len(attrs[NLMSGERR_ATTR_MSG])
-		       ? nl_data(attrs[NLMSGERR_ATTR_MSG])
-		       : NULL;
+	return mnl_attr_get_str(attrs[NLMSGERR_ATTR_MSG]);
 }
 
 /* Returns the error in an NLMSG_ERROR message and sets `e`, unless the error is tolerated. */
@@ -379,23 +384,15 @@ int nl_get(int fd, struct nl_batch *b, nl_message_fn fn, void *arg, struct err *
 
 static void attributes_index(const void *p, size_t n, const struct nlattr **ret, unsigned max)
 {
-	const char *at = p;
+	const struct nlattr *attr;
 
 	memset(ret, 0, (max + 1) * sizeof(*ret));
-	while (n >= NLA_HDRLEN) {
-		const struct nlattr *a = (const struct nlattr *)at;
-		unsigned type = a->nla_type & NLA_TYPE_MASK;
-		size_t step;
+	mnl_attr_for_each_payload(p, n)
+	{
+		const unsigned type = mnl_attr_get_type(attr);
 
-		if (a->nla_len < NLA_HDRLEN || a->nla_len > n)
-			return;
 		if (type <= max)
-			ret[type] = a;
-		step = NLA_ALIGN(a->nla_len);
-		if (step >= n)
-			return;
-		at += step;
-		n -= step;
+			ret[type] = attr;
 	}
 }
 
@@ -412,45 +409,33 @@ const void *nl_message(const struct nlmsghdr *m, uint16_t type, size_t size,
 
 void nl_nested(const struct nlattr *outer, const struct nlattr **ret, unsigned max)
 {
-	attributes_index(outer ? nl_data(outer) : NULL, outer ? nl_len(outer) : 0, ret, max);
+	attributes_index(outer ? nl_data(outer) : "", outer ? nl_len(outer) : 0, ret, max);
 }
 
 const struct nlattr *nl_item(const struct nlattr *list, const struct nlattr *after)
 {
-	size_t at = NLA_HDRLEN;
 	const struct nlattr *a;
 
 	if (list == NULL)
 		return NULL;
-	if (after != NULL)
-		at = (size_t)((const char *)after - (const char *)list) + NLA_ALIGN(after->nla_len);
-	if (at + NLA_HDRLEN > list->nla_len)
-		return NULL;
-	a = (const struct nlattr *)((const char *)list + at);
-	return a->nla_len >= NLA_HDRLEN && at + a->nla_len <= list->nla_len ? a : NULL;
+	a = after ? mnl_attr_next(after) : nl_data(list);
+	return mnl_attr_ok(a, (int)((const char *)list + list->nla_len - (const char *)a)) ? a
+											   : NULL;
 }
 
 uint32_t nl_u32(const struct nlattr *a)
 {
-	uint32_t v = 0;
-
-	if (a != NULL && nl_len(a) >= sizeof(v))
-		memcpy(&v, nl_data(a), sizeof(v));
-	return v;
+	return a != NULL && nl_len(a) >= sizeof(uint32_t) ? mnl_attr_get_u32(a) : 0;
 }
 
 uint16_t nl_u16(const struct nlattr *a)
 {
-	uint16_t v = 0;
-
-	if (a != NULL && nl_len(a) >= sizeof(v))
-		memcpy(&v, nl_data(a), sizeof(v));
-	return v;
+	return a != NULL && nl_len(a) >= sizeof(uint16_t) ? mnl_attr_get_u16(a) : 0;
 }
 
 uint8_t nl_u8(const struct nlattr *a)
 {
-	return a != NULL && nl_len(a) >= 1 ? *(const uint8_t *)nl_data(a) : 0;
+	return a != NULL && nl_len(a) >= sizeof(uint8_t) ? mnl_attr_get_u8(a) : 0;
 }
 
 void nl_str(const struct nlattr *a, char *ret, size_t size)

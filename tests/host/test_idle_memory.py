@@ -15,7 +15,7 @@ pytestmark = needs.ENGINE
 # Each library costs memory and startup time, and so do those that it links. Load a rarely used one on first use
 # instead of adding it here, as base/libcurl.h does.
 LIBRARIES = {
-    "shoald": "bz2 c crypto isal jansson lz4 lzma m microhttpd nghttp2 pcre2-8 seccomp sqlite3 ssl uv "
+    "shoald": "bz2 c crypto isal jansson lz4 lzma m microhttpd mnl nghttp2 pcre2-8 seccomp sqlite3 ssl uv "
               "yaml-0 z zstd",
     "shoal": "c crypto jansson nghttp2 yaml-0",
 }
