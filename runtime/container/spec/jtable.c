@@ -389,9 +389,6 @@ int jt_parse(const struct jt_type *t, const char *json, size_t n, bool strict, c
 	jt_init(t, p);
 	if (n > LIMIT_SPEC_JSON)
 		return err_set(e, -EINVAL, "%s is larger than %u bytes", what, LIMIT_SPEC_JSON);
-	if (jt_parse_plain(t, json, n, p))
-		return 0;
-	jt_done(t, p);
 	root = json_loadb(json, n, LOAD_FLAGS, &je);
 	if (!root && json_error_code(&je) == json_error_numeric_overflow)
 		root = load_with_large_integers(json, n, &je);

@@ -86,11 +86,6 @@ void jt_done(const struct jt_type *t, void *p);
  */
 int jt_parse(const struct jt_type *t, const char *json, size_t n, bool strict, const char *what,
 	     void *p, struct err *e);
-/*
- * The first step of jt_parse(), which reads most of jt_write()'s output into the initialised `p`.
- * Returns false for any other document, and then the caller must call jt_done().
- */
-bool jt_parse_plain(const struct jt_type *t, const char *json, size_t n, void *p);
 /* Appends `p` as JSON, omitting unset, empty and false members. Returns 0 or -EMSGSIZE. */
 int jt_write(const struct jt_type *t, const void *p, struct buf *ret);
 /* Appends `s` as a quoted JSON string. */

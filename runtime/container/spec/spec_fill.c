@@ -8,7 +8,8 @@
 #include "base/mem.h"
 #include "runtime/container/spec/spec_internal.h"
 
-void *spec_list_add(void *list, size_t size)
+/* Appends a zeroed entry. Lists grow in powers of two, so their capacity need not be stored. */
+static void *spec_list_add(void *list, size_t size)
 {
 	struct {
 		char *v;

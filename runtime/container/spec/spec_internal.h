@@ -14,5 +14,3 @@ int spec_check(const struct spec *s, bool bundle, struct err *e);
 /* Validate one object, whether it is part of config.json or separate. Return 0 or -EINVAL. */
 int spec_process_check(const struct spec_process *p, struct err *e);
 int spec_resources_check(const struct spec_resources *r, struct err *e);
-/* Appends a zeroed entry. Lists grow in powers of two, so their capacity need not be stored. */
-void *spec_list_add(void *list, size_t size);

@@ -8,7 +8,6 @@
  * Input: A container's `config.json`
  * Runs in: `shoal-shim` and `shoal-oci`, as root
  * Covers: runtime/container/spec/jtable.c runtime/container/spec/spec.c:clean_*,*_parse
- * Covers: runtime/container/spec/jtable_plain.c
  * Covers: runtime/container/spec/spec_check.c runtime/container/spec/spec_attrs.c
  * Covers: runtime/container/spec/spec_affinity.c runtime/container/spec/cgroup_path.c
  * Covers: runtime/container/process/caps.c:cap_number,*_parse

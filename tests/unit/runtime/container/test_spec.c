@@ -10,7 +10,6 @@
 #include "base/limits/container.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/container/shim/shim_config.h"
-#include "runtime/container/spec/jtable.h"
 #include "runtime/container/spec/spec.h"
 
 #define HEAD "{\"ociVersion\":\"1.2.0\",\"process\":{\"args\":[\"/bin/true\"],\"cwd\":\"/\""
@@ -391,77 +390,6 @@ static void shim_json(void **state)
 	assert_int_equal(shim_config_parse(json, strlen(json), &c, &e), -EINVAL);
 }
 
-struct sample {
-	char *text;
-	bool flag, has_inner;
-	int64_t number;
-	uint64_t size;
-	struct spec_strs list;
-	struct spec_pairs pairs;
-	struct {
-		char *text;
-	} inner;
-	struct jt_list items;
-};
-
-static const struct jt_field inner_fields[] = {JT_FIELD("t", JT_STR, 0, NULL, 0), JT_END};
-static const struct jt_type inner_type = {sizeof(char *), inner_fields};
-static const struct jt_field sample_fields[] = {
-	JT_STR_(struct sample, text, "s"),
-	JT_BOOL_(struct sample, flag, "b"),
-	JT_I64_(struct sample, number, "n"),
-	JT_U64_(struct sample, size, "nu"),
-	JT_STRS_(struct sample, list, "l"),
-	JT_PAIRS_(struct sample, pairs, "p"),
-	JT_OBJ_HAS_(struct sample, inner, "o", &inner_type, has_inner),
-	JT_OBJS_(struct sample, items, "i", &inner_type),
-	JT_END,
-};
-static const struct jt_type sample_type = {sizeof(struct sample), sample_fields};
-
-/* Parses the document and writes it again. Appends the error code instead if that fails. */
-static void sample_rewrite(const char *json, size_t n, struct buf *ret)
-{
-	struct sample s;
-	int rc = jt_parse(&sample_type, json, n, true, "sample", &s, NULL);
-
-	if (rc < 0)
-		buf_addf(ret, "%d", rc);
-	else
-		assert_int_equal(jt_write(&sample_type, &s, ret), 0);
-	jt_done(&sample_type, &s);
-}
-
-/* Leading white space makes jt_parse() use jansson. */
-static void plain_documents_and_their_mutations_are_read_as_by_jansson(void **state)
-{
-	static const char spaced[] =
-		" {\"s\":\"a\",\"b\":true,\"n\":-123456789012345678,\"nu\":10,\"l\":[\"\",\"x\","
-		"\"y\"],\"p\":{\"k\":\"v\",\"e\":\"w\"},\"o\":{},\"i\":[{\"t\":\"z\"},{},{}]}";
-	static const char bytes[] = "\"\\{}[],:-.09ensk \x1f\x7f\xc3";
-	const size_t n = strlen(spaced);
-	struct sample s;
-
-	jt_init(&sample_type, &s);
-	assert_true(jt_parse_plain(&sample_type, spaced + 1, n - 1, &s));
-	jt_done(&sample_type, &s);
-	for (size_t i = sizeof bytes; i < n * sizeof bytes; i++) {
-		for (size_t inserted = 0; inserted < 2; inserted++) {
-			auto_buf plain = BUF_INIT(LIMIT_SPEC_JSON),
-				 full = BUF_INIT(LIMIT_SPEC_JSON);
-			size_t at = i / sizeof bytes;
-			char text[sizeof spaced + 1];
-
-			memcpy(text, spaced, at);
-			memcpy(text + at + inserted, spaced + at, n - at);
-			text[at] = bytes[i % sizeof bytes];
-			sample_rewrite(text + 1, n + inserted - 1, &plain);
-			sample_rewrite(text, n + inserted, &full);
-			assert_string_equal(buf_text(&plain), buf_text(&full));
-		}
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -481,7 +409,6 @@ int main(void)
 		TEST(broken_documents_are_refused),
 		TEST(documents_are_bounded),
 		TEST(shim_json),
-		TEST(plain_documents_and_their_mutations_are_read_as_by_jansson),
 	};
 
 	return RUN_TESTS(tests);
