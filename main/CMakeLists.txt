@@ -33,7 +33,7 @@ shoal_static_program(shoal-compose shoal_model shoal_container)
 if(SHOAL_SANITIZE)
 	target_compile_definitions(shoal-compose PRIVATE SHOAL_SANITIZED)
 else()
-	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a ${UNISTRING_ARCHIVE})
+	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a -l:libcrypto.a ${UNISTRING_ARCHIVE})
 endif()
 
 # Containers see this as /sbin/docker-init. It is static because it must run in any image.

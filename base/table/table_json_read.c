@@ -126,13 +126,7 @@ static int enum_read(const struct field *f, const json_t *v, int *ret, const str
 			 buf_text(&allowed));
 }
 
-/* Does not quote the value: it may be a secret, and the message goes to clients and logs. */
-static int base64_bad(const struct json_path *path, size_t at, struct err *e)
-{
-	return json_fail(path, e, " is not base64 (at character %zu)", at + 1);
-}
-
-/* Go also accepts bytes as an array of numbers. The message does not quote them either. */
+/* Go also accepts bytes as an array of numbers. The message does not quote them. */
 static int byte_array_read(const json_t *v, struct bytes *ret, const struct json_path *path,
 			   struct err *e)
 {
@@ -151,9 +145,8 @@ static int byte_array_read(const json_t *v, struct bytes *ret, const struct json
 static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path *path,
 		      struct err *e)
 {
-	const char *s = json_string_value(v);
-	uint32_t acc = 0;
-	size_t len, digits = 0;
+	const char *s = json_string_value(v), *invalid;
+	size_t len;
 
 	if (json_is_array(v))
 		return byte_array_read(v, ret, path, e);
@@ -163,19 +156,11 @@ static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path
 	ret->p = secret_new(len / 4 * 3 + 3); /* most base64 values in JSON are secrets */
 	while (len && strchr("=\r\n", s[len - 1]))
 		len--;
-	for (size_t i = 0; i < len; i++) {
-		int d = base64_digit(s[i]);
-
-		if (s[i] == '\r' || s[i] == '\n') /* Go accepts the lines that base64(1) writes */
-			continue;
-		if (d < 0)
-			return base64_bad(path, i, e);
-		acc = acc << 6 | (uint32_t)d;
-		if (digits % 4 > 0)
-			ret->p[ret->n++] = (uint8_t)(acc >> (6 - 2 * (digits % 4)));
-		digits++;
-	}
-	return digits % 4 == 1 ? base64_bad(path, len - 1, e) : 0;
+	/* Go accepts the lines that base64(1) writes. */
+	invalid = base64_decode_to(s, len, true, ret->p, &ret->n);
+	if (invalid) /* The value may be a secret, and the message goes to clients and logs. */
+		return json_fail(path, e, " is not base64 (at character %td)", invalid - s + 1);
+	return 0;
 }
 
 static int strings_read(const struct field *f, const json_t *v, struct strs *ret,

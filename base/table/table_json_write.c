@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/table/table_impl.h"
+#include "base/text/base64.h"
 #include "base/text/utf8.h"
 
 /*
@@ -135,20 +136,8 @@ static void text_write(struct buf *ret, const char *s)
 
 static void base64_write(struct buf *ret, const struct bytes *b)
 {
-	static const char digits[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
 	char_write(ret, '"');
-	for (size_t i = 0; i < b->n; i += 3) {
-		size_t left = b->n - i;
-		uint32_t v = (uint32_t)b->p[i] << 16 | (left > 1 ? (uint32_t)b->p[i + 1] << 8 : 0) |
-			     (left > 2 ? b->p[i + 2] : 0);
-		char out[4] = {digits[v >> 18], digits[v >> 12 & 63],
-			       left > 1 ? digits[v >> 6 & 63] : '=',
-			       left > 2 ? digits[v & 63] : '='};
-
-		(void)buf_add(ret, out, sizeof out);
-	}
+	base64_append(ret, b->p, b->n);
 	char_write(ret, '"');
 }
 

@@ -1,7 +1,8 @@
 /*
  * Base64. See base64.h.
  *
- * Decoding does not use OpenSSL: shoal-unpack needs it, and OpenSSL is slow to load.
+ * Decoding does not use OpenSSL, whose decoder needs padding and lacks the URL-safe alphabet. It
+ * would also make shoal-unpack load the library.
  */
 #include "base/text/base64.h"
 
@@ -11,12 +12,23 @@
 
 #include "base/mem.h"
 
+size_t base64_encode_to(const void *p, size_t n, char *ret)
+{
+	return (size_t)EVP_EncodeBlock((unsigned char *)ret, p, (int)n);
+}
+
 char *base64_encode(const void *p, size_t n)
 {
-	char *ret = xcalloc(1, (n + 2) / 3 * 4 + 1);
+	char *ret = xmalloc(BASE64_LEN(n) + 1);
 
-	(void)EVP_EncodeBlock((unsigned char *)ret, p, (int)n);
+	(void)base64_encode_to(p, n, ret);
 	return ret;
+}
+
+void base64_append(struct buf *b, const void *p, size_t n)
+{
+	if (buf_reserve(b, BASE64_LEN(n)) == 0)
+		b->len += base64_encode_to(p, n, b->p + b->len);
 }
 
 char *base64_url_encode(const void *p, size_t n)
@@ -28,7 +40,7 @@ char *base64_url_encode(const void *p, size_t n)
 	return ret;
 }
 
-int base64_digit(char c)
+static int base64_digit(char c)
 {
 	if (c >= 'A' && c <= 'Z')
 		return c - 'A';
@@ -39,22 +51,35 @@ int base64_digit(char c)
 	return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
 }
 
-char *base64_decode(const char *text, size_t *ret_n)
+const char *base64_decode_to(const char *text, size_t n, bool lines, uint8_t *ret, size_t *ret_n)
 {
-	size_t n = strcspn(text, "="), len = 0;
-	char *ret = xcalloc(1, n + 1);
+	size_t digits = 0;
 	unsigned bits = 0;
 
+	*ret_n = 0;
 	for (size_t i = 0; i < n; i++) {
 		int value = base64_digit(text[i]);
 
-		if (value < 0 || n % 4 == 1) {
-			mem_burn(ret, len);
-			return NULL;
-		}
+		if (lines && (text[i] == '\r' || text[i] == '\n'))
+			continue;
+		if (value < 0)
+			return text + i;
 		bits = bits << 6 | (unsigned)value;
-		if (i % 4) /* each digit but the first of a group completes a byte */
-			ret[len++] = (char)(bits >> (6 - 2 * (i % 4)));
+		if (digits % 4) /* each digit but the first of a group completes a byte */
+			ret[(*ret_n)++] = (uint8_t)(bits >> (6 - 2 * (digits % 4)));
+		digits++;
+	}
+	return digits % 4 == 1 ? text + n - 1 : NULL;
+}
+
+char *base64_decode(const char *text, size_t *ret_n)
+{
+	size_t n = strcspn(text, "="), len;
+	char *ret = xcalloc(1, n + 1);
+
+	if (base64_decode_to(text, n, false, (uint8_t *)ret, &len)) {
+		mem_burn(ret, len);
+		return NULL;
 	}
 	*ret_n = len;
 	return ret;

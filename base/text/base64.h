@@ -1,14 +1,17 @@
 /*
  * Base64 (RFC 4648).
- *
- * It is used mainly for registry credentials.
  */
 #pragma once
 
-#include <stddef.h>
+#include "base/buf.h"
+
+#define BASE64_LEN(bytes) (((bytes) + 2) / 3 * 4) /* with padding */
 
 /* Encodes with padding. Release the result with free(), or with mem_burn() if it is secret. */
 char *base64_encode(const void *p, size_t n);
+/* Encodes into `ret`, which must hold BASE64_LEN(n) + 1 bytes. Returns the length of the text. */
+size_t base64_encode_to(const void *p, size_t n, char *ret);
+void base64_append(struct buf *b, const void *p, size_t n);
 /* Like base64_encode(), with the URL-safe alphabet ('-' and '_'). */
 char *base64_url_encode(const void *p, size_t n);
 /*
@@ -16,5 +19,8 @@ char *base64_url_encode(const void *p, size_t n);
  * `text` is invalid. Release the result as above.
  */
 char *base64_decode(const char *text, size_t *ret_n);
-/* Returns the value of a digit of either alphabet, or -1. */
-int base64_digit(char c);
+/*
+ * Decodes `n` characters without padding into `ret`, which must hold n * 3 / 4 bytes. With `lines`,
+ * it skips line breaks. Returns NULL, or the first invalid character. It always sets `*ret_n`.
+ */
+const char *base64_decode_to(const char *text, size_t n, bool lines, uint8_t *ret, size_t *ret_n);

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/text/base64.h"
 #include "cli/text.h"
 
 /* Appends a time in Go's format, lowercased as docker does: "2006-01-02 15:04:05.999 +0000 utc". */
@@ -89,22 +90,6 @@ static void pretty_plugins(struct buf *b, const struct engine_description *e)
 	strs_done(&kinds);
 }
 
-static void base64_add(struct buf *b, const struct bytes *bytes)
-{
-	static const char digits[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	const uint8_t *p = bytes->p;
-
-	for (size_t i = 0; i < bytes->n; i += 3) {
-		size_t n = MIN_OF(bytes->n - i, (size_t)3);
-		uint32_t v = (uint32_t)p[i] << 16 | (n > 1 ? (uint32_t)p[i + 1] << 8 : 0) |
-			     (n > 2 ? p[i + 2] : 0);
-
-		for (size_t k = 0; k < 4; k++)
-			buf_addc(b, k <= n ? digits[v >> (18 - 6 * k) & 63] : '=');
-	}
-}
-
 static void pretty_manager(struct buf *b, const struct manager_status *m)
 {
 	static const char *const reached[] = {"Unknown", "Unreachable", "Reachable"};
@@ -143,9 +128,9 @@ static void pretty_host(struct buf *b, const struct node_description *d)
 	if (!d->tls.trust_root || !*d->tls.trust_root)
 		return;
 	buf_addf(b, "\nTLS Info:\n TrustRoot:\n%s\n Issuer Subject:\t", d->tls.trust_root);
-	base64_add(b, &d->tls.issuer_subject);
+	base64_append(b, d->tls.issuer_subject.p, d->tls.issuer_subject.n);
 	buf_adds(b, "\n Issuer Public Key:\t");
-	base64_add(b, &d->tls.issuer_public_key);
+	base64_append(b, d->tls.issuer_public_key.p, d->tls.issuer_public_key.n);
 }
 
 void pretty_node(const struct node *n, struct buf *ret)

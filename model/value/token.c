@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/id.h"
+#include "base/text/base64.h"
 
 #define TOKEN_PREFIX "SWMTKN-1-"
 #define UNLOCK_PREFIX "SWMKEY-1-"
@@ -74,51 +75,39 @@ int join_token_parse(const char *text, struct join_token *ret, struct err *e)
 	return 0;
 }
 
-static const char base64_digits[] =
-	"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-/* Unpadded base64 of 32 bytes is 43 characters: ten groups of three bytes and one of two. */
 void unlock_key_format(const uint8_t key[UNLOCK_KEY_LEN], char ret[UNLOCK_TEXT_LEN + 1])
 {
-	char *out = ret + PREFIX_LEN;
+	char padded[BASE64_LEN(UNLOCK_KEY_LEN) + 1];
 
+	(void)base64_encode_to(key, UNLOCK_KEY_LEN, padded);
 	memcpy(ret, UNLOCK_PREFIX, PREFIX_LEN);
-	for (size_t bit = 0; bit < UNLOCK_KEY_LEN * 8; bit += 6) {
-		size_t at = bit / 8;
-		unsigned two = (unsigned)key[at] << 8;
-
-		if (at + 1 < UNLOCK_KEY_LEN)
-			two |= key[at + 1];
-		*out++ = base64_digits[two >> (10 - bit % 8) & 63];
-	}
-	*out = '\0';
+	memcpy(ret + PREFIX_LEN, padded, UNLOCK_TEXT_LEN - PREFIX_LEN);
+	ret[UNLOCK_TEXT_LEN] = '\0';
+	explicit_bzero(padded, sizeof padded);
 }
 
 int unlock_key_parse(const char *text, uint8_t ret[UNLOCK_KEY_LEN], struct err *e)
 {
 	uint8_t key[UNLOCK_KEY_LEN];
-	unsigned held = 0, bits = 0;
-	size_t n = 0;
+	char canonical[UNLOCK_TEXT_LEN + 1];
+	size_t n;
+	int rc = 0;
 
 	if (strncmp(text, UNLOCK_PREFIX, PREFIX_LEN) != 0 || strlen(text) != UNLOCK_TEXT_LEN)
 		return err_set(e, -EINVAL,
 			       "invalid unlock key: it must begin with " UNLOCK_PREFIX
 			       " and have 43 characters after it");
-	for (const char *s = text + PREFIX_LEN; *s; s++) {
-		const char *digit = strchr(base64_digits, *s);
-
-		if (!digit)
-			return err_set(e, -EINVAL, "invalid unlock key: it is not base64");
-		held = held << 6 | (unsigned)(digit - base64_digits);
-		bits += 6;
-		if (bits >= 8) {
-			bits -= 8;
-			key[n++] = (uint8_t)(held >> bits);
-		}
+	if (strpbrk(text + PREFIX_LEN, "-_") ||
+	    base64_decode_to(text + PREFIX_LEN, UNLOCK_TEXT_LEN - PREFIX_LEN, false, key, &n)) {
+		rc = err_set(e, -EINVAL, "invalid unlock key: it is not base64");
+	} else {
+		unlock_key_format(key, canonical);
+		if (strcmp(text, canonical) != 0)
+			rc = err_set(e, -EINVAL, "invalid unlock key: its last character is wrong");
+		else
+			memcpy(ret, key, sizeof key);
 	}
-	if (held & ((1u << bits) - 1))
-		return err_set(e, -EINVAL, "invalid unlock key: its last character is wrong");
-	memcpy(ret, key, sizeof key);
 	explicit_bzero(key, sizeof key);
-	return 0;
+	explicit_bzero(canonical, sizeof canonical);
+	return rc;
 }
