@@ -287,7 +287,8 @@ enum outcome {
 	MATCH_PATH,  /* the path, or one of its parents */
 };
 
-static enum outcome rule_run(const struct rule *r, const char *path)
+/* Without `parents`, only the whole path can match. */
+static enum outcome rule_run(const struct rule *r, const char *path, bool parents)
 {
 	struct states s;
 
@@ -299,7 +300,7 @@ static enum outcome rule_run(const struct rule *r, const char *path)
 		bool end = !*path;
 		uint32_t c = end ? '/' : char_take(&path);
 
-		if (c == '/' && s.on[r->n - 1])
+		if ((parents ? c == '/' : end) && s.on[r->n - 1])
 			return MATCH_PATH;
 		states_advance(&s, r, c);
 		if (end)
@@ -308,12 +309,18 @@ static enum outcome rule_run(const struct rule *r, const char *path)
 	return states_empty(&s) ? MATCH_NEVER : MATCH_BELOW;
 }
 
-bool path_name_matches(const char *pattern, const char *name)
+int path_match(const char *pattern, const char *path)
 {
 	CLEANUP(rule_done) struct rule r = {.text = xstrdup(pattern)};
 
-	return strlen(pattern) <= LIMIT_PATH_PATTERN && rule_compile(&r, false) == 0 &&
-	       rule_run(&r, name) == MATCH_PATH;
+	if (strlen(pattern) > LIMIT_PATH_PATTERN || rule_compile(&r, false) < 0)
+		return -EINVAL;
+	return rule_run(&r, path, false) == MATCH_PATH;
+}
+
+bool path_name_matches(const char *pattern, const char *name)
+{
+	return path_match(pattern, name) > 0;
 }
 
 /* Returns a copy of `n` bytes without the white space at both ends, as Unicode defines it. */
@@ -385,7 +392,7 @@ static bool is_root(const char *path)
 bool path_patterns_match(const struct path_patterns *p, const char *path)
 {
 	for (size_t i = p && !is_root(path) ? p->n : 0; i-- > 0;)
-		if (strstr(path, p->v[i].literal) && rule_run(&p->v[i], path) == MATCH_PATH)
+		if (strstr(path, p->v[i].literal) && rule_run(&p->v[i], path, true) == MATCH_PATH)
 			return !p->v[i].negated;
 	return false;
 }
@@ -396,7 +403,7 @@ bool path_patterns_vary_below(const struct path_patterns *p, const char *path)
 
 	for (size_t i = p ? p->n : 0; i-- > 0;) {
 		const struct rule *r = &p->v[i];
-		enum outcome outcome = is_root(path) ? MATCH_BELOW : rule_run(r, path);
+		enum outcome outcome = is_root(path) ? MATCH_BELOW : rule_run(r, path, true);
 
 		if (outcome == MATCH_PATH)
 			return r->negated ? may_match : may_negate;

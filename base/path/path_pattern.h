@@ -17,6 +17,8 @@ char *path_normalize(const char *path);
 
 /* Returns whether `text` contains an unescaped wildcard. */
 bool path_has_wildcards(const char *text);
+/* Matches a whole path, like Go's path.Match. Returns 1, 0, or -EINVAL for a malformed pattern. */
+int path_match(const char *pattern, const char *path);
 /* Matches one path component against one pattern component. A malformed pattern matches nothing. */
 bool path_name_matches(const char *pattern, const char *name);
 

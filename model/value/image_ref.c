@@ -9,6 +9,8 @@
 #include "base/limits/ids.h"
 #include "base/limits/image.h"
 #include "base/mem.h"
+#include "base/path/path_pattern.h"
+#include "base/str.h"
 
 #define DEFAULT_DOMAIN "docker.io"
 #define LEGACY_DOMAIN "index.docker.io"
@@ -333,4 +335,19 @@ char *image_ref_familiar(const struct image_ref *ref)
 	    (is_bare_hex(text) || digest_span_valid((struct span){text, strlen(text)})))
 		return image_ref_text(ref);
 	return TAKE_PTR(text);
+}
+
+int image_ref_match(const struct image_ref *ref, const char *pattern, struct err *e)
+{
+	auto_free char *name = image_ref_familiar_name(ref), *text = image_ref_familiar(ref);
+	auto_free char *full_name = image_ref_name(ref), *full_text = image_ref_text(ref);
+	const int rc = strlen(pattern) > LIMIT_IMAGE_REF ? -EINVAL : path_match(pattern, text);
+
+	if (rc < 0)
+		return err_set(e, rc, "the pattern \"%.200s\" is malformed", pattern);
+	if (rc || path_match(pattern, name))
+		return 1;
+	/* A wildcard must not match the default registry: scripts remove what they list. */
+	return str_has_prefix(pattern, DEFAULT_DOMAIN "/") &&
+	       (path_match(pattern, full_text) || path_match(pattern, full_name));
 }
