@@ -9,8 +9,10 @@
 #include "api/images.h"
 #include "base/addr.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "manager/manager.h"
 #include "model/swarm/grant.h"
+#include "model/value/registry_host.h"
 
 /* ---- Logging in ---- */
 
@@ -55,15 +57,12 @@ static void logged_in(void *arg, int status, const char *identity, const struct 
  */
 static int login_check(struct api_req *r, struct registry_login *login)
 {
-	const char *host = strstr(str_or_empty(login->server), "://");
+	auto_free char *host = registry_host(str_or_empty(login->server));
 	auto_free char *image = NULL, *repository = NULL;
 
 	if (!access_is_scoped(r->token))
 		return 0;
-	host = host ? host + 3 : str_or_empty(login->server);
-	image = xasprintf("%.*s/any", (int)strcspn(host, "/"), host);
-	if (*image == '/' || strcmp(image, "registry-1.docker.io/any") == 0)
-		str_set(&image, "any");
+	image = xasprintf("%s/any", *host ? host : REGISTRY_HUB);
 	repository = grant_image_repository(image);
 	/* A host without a dot or a port would count as a namespace of Docker Hub. */
 	if (!repository ||
@@ -159,10 +158,9 @@ static void index_put(struct registry_config *c, const char *name, bool secure, 
 
 static void insecure_take(struct registry_config *c, const char *text)
 {
-	const char *host = strstr(text, "://");
+	const char *host = url_skip_scheme(text);
 	struct net_prefix subnet;
 
-	host = host ? host + 3 : text;
 	if (strchr(host, '/') && net_prefix_parse(host, &subnet) == 0)
 		strs_add(&c->cidrs, host);
 	else
@@ -182,12 +180,7 @@ static void mirror_take(struct registry_config *c, const char *url)
 /* Returns a proxy's URL with its credentials masked, because every API client can see it. */
 static char *proxy_shown(const char *url)
 {
-	const char *host = strstr(str_or_empty(url), "://"), *at;
-
-	host = host ? host + 3 : str_or_empty(url);
-	at = strrchr(host, '@');
-	return at ? xasprintf("%.*sxxxxx:xxxxx%s", (int)(host - url), url, at)
-		  : xstrdup(str_or_empty(url));
+	return url_hide_login(str_or_empty(url), "xxxxx:xxxxx@");
 }
 
 void registry_config_get(struct engine *engine, struct registry_config *ret)

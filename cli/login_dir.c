@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/http/http_url.h"
 #include "base/limits/daemon.h"
+#include "base/url.h"
 #include "cli/config_file.h"
 
 char *login_dir(const struct cli *c, const struct cli_endpoint *to)
@@ -16,7 +17,7 @@ char *login_dir(const struct cli *c, const struct cli_endpoint *to)
 	auto_free char *config = config_dir(c);
 	auto_buf name = BUF_INIT(3 * strlen(to->url));
 
-	(void)http_url_encode(&name, strstr(to->url, "//") + 2);
+	(void)http_url_encode(&name, url_skip_scheme(to->url));
 	return xasprintf("%s/shoal/%s", config, buf_text(&name));
 }
 

@@ -22,6 +22,7 @@
 #include "base/parse.h"
 #include "base/text/encoding.h"
 #include "base/text/json_error.h"
+#include "base/url.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_disk.h"
 #include "main/daemon_docker.h"
@@ -315,7 +316,7 @@ static void mirrors_complete(struct strs *mirrors)
 	for (size_t i = 0; i < mirrors->n; i++) {
 		char *given = mirrors->v[i];
 
-		if (!*given || strstr(given, "://"))
+		if (!*given || url_has_scheme(given))
 			continue;
 		mirrors->v[i] = xasprintf("https://%s", given);
 		free(given);

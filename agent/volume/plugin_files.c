@@ -17,6 +17,7 @@
 #include "base/limits/volume.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
+#include "base/url.h"
 #include "model/value/volume_driver.h"
 
 /* ---- Scanning ---- */
@@ -206,10 +207,10 @@ int plugin_file_connect(const struct plugin_file *file, struct err *e)
 	rc = plugin_address_read(file->path, &url, e);
 	if (rc < 0 || !url)
 		return rc;
-	if (strncmp(url, "unix://", 7) == 0)
-		return plugin_unix_connect(url + 7, e);
-	if (strncmp(url, "tcp://", 6) == 0 || strncmp(url, "http://", 7) == 0)
-		return plugin_tcp_connect(strchr(url, '/') + 2, e);
+	if (str_has_prefix(url, "unix://"))
+		return plugin_unix_connect(url_skip_scheme(url), e);
+	if (str_has_prefix(url, "tcp://") || str_has_prefix(url, "http://"))
+		return plugin_tcp_connect(url_skip_scheme(url), e);
 	return err_set(
 		e, -ENOSYS,
 		"the address \"%.64s\" in %s is not supported: use unix://, tcp:// or http://", url,

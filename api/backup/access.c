@@ -12,6 +12,7 @@
 #include "base/id.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "base/url.h"
 #include "model/value/restic_password.h"
 
 /* ---- The body ---- */
@@ -29,12 +30,10 @@ static struct bytes secret_take(char **text)
 	return ret;
 }
 
-/* A password may contain any character, so everything up to the last @ is left out. */
+/* The user of sftp:USER@HOST:PATH stays, because that form has no password. */
 static char *url_without_credentials(const char *url)
 {
-	const char *host = strstr(url, "://"), *at = host ? strrchr(host, '@') : NULL;
-
-	return at ? xasprintf("%.*s%s", (int)(host + 3 - url), url, at + 1) : xstrdup(url);
+	return url_has_scheme(url) ? url_hide_login(url, "") : xstrdup(url);
 }
 
 /* The parser's error is dropped, because it may quote a secret. */

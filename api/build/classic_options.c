@@ -13,6 +13,7 @@
 #include "base/table/json_cost.h"
 #include "base/text/base64.h"
 #include "model/swarm/task_spec.h"
+#include "model/value/registry_host.h"
 
 #define REMOTE_SESSION "client-session" /* the context is a directory that the session offers */
 #define REMOTE_UPLOAD "upload-request"  /* the context arrives in a second request */
@@ -279,15 +280,6 @@ void classic_options_done(struct classic_options *o)
 	mem_burn(o->logins, strlen(str_or_empty(o->logins)));
 }
 
-/* Returns whether a key of X-Registry-Config, which may be a URL, names this domain. */
-static bool login_key_names(const char *key, const char *domain)
-{
-	const char *scheme = strstr(key, "://"), *start = scheme ? scheme + 3 : key;
-	auto_free char *host = xstrndup(start, strcspn(start, "/"));
-
-	return strcmp(strcmp(host, "index.docker.io") == 0 ? "docker.io" : host, domain) == 0;
-}
-
 int classic_options_login(const struct classic_options *o, const char *domain,
 			  struct registry_login *ret, struct err *e)
 {
@@ -300,7 +292,7 @@ int classic_options_login(const struct classic_options *o, const char *domain,
 
 	mem_burn(text, n);
 	json_object_foreach (logins, key, login) {
-		if (!found && login_key_names(key, domain))
+		if (!found && registry_is_same(key, domain))
 			found = login;
 	}
 	if (found && json_read_value(&registry_login_table, found, ret, e) < 0)

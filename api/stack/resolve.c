@@ -19,6 +19,7 @@
 #include "manager/manager_follow.h"
 #include "model/service/stack_image.h"
 #include "model/value/image_ref.h"
+#include "model/value/registry_host.h"
 
 static const struct field stack_platforms_fields[] = {
 	FIELD_LIST(struct stack_platforms, 0, all, "all", 0, platform)};
@@ -35,17 +36,6 @@ TABLE_DEFINE(stack_images, stack_images_fields);
 
 /* ---- Credentials ---- */
 
-/* `server` may be a URL, as in Docker's config.json. */
-static bool server_is_domain(const char *server, const char *domain)
-{
-	const char *scheme = strstr(server, "://"), *start = scheme ? scheme + 3 : server;
-	auto_free char *host = xstrndup(start, strcspn(start, "/"));
-	bool hub =
-		strcmp(host, "index.docker.io") == 0 || strcmp(host, "registry-1.docker.io") == 0;
-
-	return strcmp(hub ? "docker.io" : host, domain) == 0;
-}
-
 /* Returns the credentials for the image's own registry, or NULL. */
 static const char *login_find(const struct stack_change *c, const char *image)
 {
@@ -54,7 +44,7 @@ static const char *login_find(const struct stack_change *c, const char *image)
 	if (!c->images.logins.n || image_ref_parse_any(image, &ref, NULL) < 0 || !ref.domain)
 		return NULL;
 	LIST_EACH (login, &c->images.logins)
-		if (*login->value && server_is_domain(login->key, ref.domain))
+		if (*login->value && registry_is_same(login->key, ref.domain))
 			return login->value;
 	return NULL;
 }

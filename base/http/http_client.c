@@ -14,21 +14,18 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
+#include "base/url.h"
 
 int http_client_new(const char *url, struct http_client **ret, struct err *e)
 {
 	struct http_client *c = xcalloc(1, sizeof(*c));
-	const char *host = NULL;
 
 	c->idle = -1;
-	if (strncmp(url, "unix://", 7) == 0 && url[7])
-		c->socket_path = xstrdup(url + 7);
-	else if (strncmp(url, "tcp://", 6) == 0)
-		host = url + 6;
-	else if (strncmp(url, "http://", 7) == 0)
-		host = url + 7;
-	if (host)
-		c->host = xstrndup(host, strcspn(host, "/"));
+	if (str_has_prefix(url, "unix://") && *url_skip_scheme(url))
+		c->socket_path = xstrdup(url_skip_scheme(url));
+	else if (str_has_prefix(url, "tcp://") || str_has_prefix(url, "http://"))
+		c->host = url_host(url);
 	if (!c->socket_path && (!c->host || !*c->host || !strchr(c->host, ':'))) {
 		http_client_free(c);
 		return err_set(e, -EINVAL,

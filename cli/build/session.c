@@ -14,6 +14,7 @@
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
 #include "model/buildkit/content.h"
+#include "model/value/registry_host.h"
 
 #define UPLOAD_CHUNK (64u << 10)
 
@@ -81,12 +82,7 @@ static int secret_send(struct grpc_call *call, void *arg, struct err *e)
 
 static const char *credentials_server(const char *host)
 {
-	static const char *const hub[] = {"registry-1.docker.io", "index.docker.io", "docker.io"};
-
-	for (size_t i = 0; i < ARRAY_LEN(hub); i++)
-		if (strcmp(host, hub[i]) == 0)
-			return HUB_SERVER;
-	return host;
+	return registry_is_same(host, REGISTRY_HUB) ? HUB_SERVER : host;
 }
 
 static int credentials_send(struct grpc_call *call, void *arg, struct err *e)

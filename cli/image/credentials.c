@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/text/base64.h"
+#include "base/url.h"
 #include "cli/config_file.h"
 #include "cli/endpoint.h"
 #include "cli/image/helper.h"
@@ -70,12 +71,9 @@ static const char *helper_of(const struct config_file *f, const char *server)
 /* Matches an "auths" key to a server. Old clients wrote "host:5000" as "https://host:5000/v1/". */
 static bool is_of_server(const char *key, const char *server)
 {
-	const char *host = strstr(key, "://");
-	size_t n;
+	auto_free char *host = url_host(key);
 
-	host = host ? host + 3 : key;
-	n = strcspn(host, "/");
-	return strcmp(key, server) == 0 || (strlen(server) == n && strncmp(host, server, n) == 0);
+	return strcmp(key, server) == 0 || strcmp(host, server) == 0;
 }
 
 static json_t *entry_of(const struct config_file *f, const char *server, const char **ret_key)

@@ -6,9 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-
-#define HUB "docker.io"
-#define HUB_LEGACY "index.docker.io"
+#include "model/value/registry_host.h"
 
 /* Returns true if the first `n` bytes are a registry host rather than a Docker Hub namespace. */
 static bool is_registry(const char *name, size_t n)
@@ -30,15 +28,15 @@ void image_name_read(const char *text, struct image_name *ret)
 		*colon = '\0';
 	}
 	first = strcspn(name, "/");
-	if (is_registry(name, first) && strncmp(name, HUB "/", sizeof HUB) != 0 &&
-	    strncmp(name, HUB_LEGACY "/", sizeof HUB_LEGACY) != 0) {
+	if (is_registry(name, first) && strncmp(name, REGISTRY_HUB "/", sizeof REGISTRY_HUB) != 0 &&
+	    strncmp(name, REGISTRY_HUB_INDEX "/", sizeof REGISTRY_HUB_INDEX) != 0) {
 		ret->whole = xstrdup(name);
 		ret->server = xstrndup(name, first);
 		return;
 	}
 	if (is_registry(name, first))
 		name += first + 1;
-	ret->whole = xasprintf(HUB "/%s%s", strchr(name, '/') ? "" : "library/", name);
+	ret->whole = xasprintf(REGISTRY_HUB "/%s%s", strchr(name, '/') ? "" : "library/", name);
 	ret->server = xstrdup(HUB_SERVER);
 }
 

@@ -6,12 +6,14 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
 #include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/ui/sso.h"
+#include "model/value/registry_host.h"
 
 struct login_body {
 	char *username;
@@ -39,15 +41,15 @@ static const struct field login_answer_fields[] = {
 #undef T
 static TABLE_DEFINE(login_answer, login_answer_fields);
 
-/* Returns the registry's credentials key: "https://host:5000/v1/" becomes "host:5000". */
+/*
+ * Returns the registry's credentials key: "https://host:5000/v1/" becomes "host:5000". The file is
+ * shared with docker, for which REGISTRY_HUB_HOST is a key of its own.
+ */
 static char *server_of(const struct flags *f)
 {
-	const char *text = f->n_args ? f->args[0] : "", *host = strstr(text, "://");
-	auto_free char *name = NULL;
+	auto_free char *name = url_host(f->n_args ? f->args[0] : "");
 
-	host = host ? host + 3 : text;
-	name = xstrndup(host, strcspn(host, "/"));
-	if (!*name || strcmp(name, "docker.io") == 0 || strcmp(name, "index.docker.io") == 0)
+	if (!*name || strcmp(name, REGISTRY_HUB) == 0 || strcmp(name, REGISTRY_HUB_INDEX) == 0)
 		return xstrdup(HUB_SERVER);
 	return TAKE_PTR(name);
 }

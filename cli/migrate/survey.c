@@ -8,6 +8,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/template.h"
 #include "base/template/template.h"
+#include "base/url.h"
 #include "cli/context.h"
 #include "cli/headers.h"
 #include "cli/migrate/helper.h"
@@ -83,7 +84,7 @@ static void docker_socket_add(struct cli_endpoint *p)
 static int side_connect(struct migration *m, struct side *s, const char *address, long timeout_ms,
 			struct err *e)
 {
-	auto_free char *url = xasprintf("%s%s", strstr(address, "://") ? "" : "unix://", address);
+	auto_free char *url = xasprintf("%s%s", url_has_scheme(address) ? "" : "unix://", address);
 	CLEANUP(cli_endpoint_done) struct cli_endpoint endpoint = {0};
 	int rc = 0;
 
@@ -108,7 +109,7 @@ static int own_connect(struct migration *m, long timeout_ms, struct err *e)
 
 	if (rc < 0)
 		return rc;
-	if (!strstr(own->url, "://"))
+	if (!url_has_scheme(own->url))
 		return side_connect(m, &m->shoal, own->url, timeout_ms, e);
 	return daemon_open(LIST_ADD(&m->shoal.daemons), m->shoal.kind, own, timeout_ms, e);
 }

@@ -13,6 +13,7 @@
 #include "base/limits/crypt.h"
 #include "base/limits/daemon.h"
 #include "base/str.h"
+#include "base/url.h"
 #include "cli/call.h"
 #include "cli/headers.h"
 #include "cli/login_dir.h"
@@ -138,8 +139,7 @@ static int sso_provider_read(struct cli *c, struct sso_attempt *a, struct err *e
 /* Chooses the callback for the address that TLS verifies, and listens on its port. */
 static int sso_callback_open(struct sso_attempt *a, const struct flags *f, struct err *e)
 {
-	const char *host = strstr(a->to->url, "//") + 2;
-	auto_free char *address = xstrndup(host, strcspn(host, "/"));
+	auto_free char *address = url_host(a->to->url);
 	auto_free char *uri = NULL;
 	struct oidc_callback chosen;
 

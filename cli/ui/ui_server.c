@@ -16,6 +16,7 @@
 #include "base/id.h"
 #include "base/limits/monitoring.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "cli/ui/ui_peer.h"
 #include "cli/ui/ui_request.h"
 
@@ -149,7 +150,7 @@ static bool ui_relay(struct ui_connection *c, const struct ui_request *r, const 
 		return ui_respond(c, "502 Bad Gateway", "message", err_text(&e));
 	(void)buf_addf(&out, "%s %s%s HTTP/1.1\r\nHost: %s\r\n%s%s", r->method, r->target,
 		       strcmp(r->target, "/ui/") == 0 ? "index.html" : "",
-		       cli_endpoint_is_tcp(p) ? strstr(p->url, "//") + 2 : "shoal.localhost",
+		       cli_endpoint_is_tcp(p) ? url_skip_scheme(p->url) : "shoal.localhost",
 		       buf_text(headers), str_or_empty(p->headers));
 	if (r->upgrade)
 		(void)buf_adds(&out, "Connection: Upgrade\r\nUpgrade: websocket\r\n");

@@ -9,6 +9,7 @@
 #include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/acme.h"
 #include "base/str.h"
+#include "base/url.h"
 #include "manager/acme/jws.h"
 #include "model/proxy/acme_dns.h"
 
@@ -124,12 +125,8 @@ static bool acme_is_base64url(const char *text, size_t min, size_t max)
 
 bool acme_url_is_valid(const char *url)
 {
-	bool ok = url && strncmp(url, "https://", strlen("https://")) == 0 &&
-		  strlen(url) <= LIMIT_ACME_URL;
-
-	for (const char *p = url; ok && *p; p++)
-		ok = *p > ' ' && *p <= '~';
-	return ok;
+	return url && str_has_prefix(url, "https://") && strlen(url) <= LIMIT_ACME_URL &&
+	       url_is_printable(url);
 }
 
 /* Copies a URL from a response, or fails the attempt. */

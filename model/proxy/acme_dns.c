@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "base/text/encoding.h"
 #include "base/text/lines.h"
+#include "base/url.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
@@ -58,10 +59,8 @@ static bool is_word(const char *text)
 
 static bool is_url(const char *text)
 {
-	const char *rest = text + strcspn(text, "/");
-
-	return (str_has_prefix(text, "https://") || str_has_prefix(text, "http://")) && rest[2] &&
-	       rest[2] != '/' && !rest[strspn(rest, ALNUM "-._~/:[]")];
+	return (str_has_prefix(text, "https://") || str_has_prefix(text, "http://")) &&
+	       url_has_bare_host(text) && !text[strspn(text, ALNUM "-._~/:[]")];
 }
 
 static bool is_name(const char *text)

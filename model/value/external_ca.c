@@ -8,6 +8,7 @@
 
 #include "base/limits/swarm/ca.h"
 #include "base/mem.h"
+#include "base/url.h"
 
 #define SCHEME "https://"
 
@@ -31,17 +32,8 @@ TABLE_DEFINE(external_cas, external_cas_fields, .transparent = true);
 /* The URL appears in messages, so it must be printable and have no credentials. */
 static bool url_is_valid(const char *url)
 {
-	const char *host;
-	size_t n;
-
-	if (strncasecmp(url, SCHEME, strlen(SCHEME)) != 0)
-		return false;
-	for (const char *p = url; *p; p++)
-		if (*p <= ' ' || *p > '~')
-			return false;
-	host = url + strlen(SCHEME);
-	n = strcspn(host, "/?#");
-	return n > 0 && !memchr(host, '@', n);
+	return strncasecmp(url, SCHEME, strlen(SCHEME)) == 0 && url_is_printable(url) &&
+	       url_has_bare_host(url);
 }
 
 static int external_ca_check(const struct external_ca *ca, struct err *e)

@@ -15,6 +15,7 @@
 #include "base/text/encoding.h"
 #include "base/text/lines.h"
 #include "base/text/utf8.h"
+#include "base/url.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define PATH_CHARACTERS NAME_CHARACTERS "/~+=,"
@@ -70,7 +71,7 @@ int git_remote_parse(const char *url, struct git_remote *ret, struct err *e)
 	bool https = str_has_prefix(url, "https://"), ssh_url = str_has_prefix(url, "ssh://");
 	bool scp = !https && !ssh_url;
 	struct git_remote remote = {.ssh = !https, .port = https ? 443 : 22};
-	const char *at = scp ? url : strstr(url, "://") + strlen("://");
+	const char *at = scp ? url : url_skip_scheme(url);
 	size_t user = strspn(at, NAME_CHARACTERS);
 
 	if (strlen(url) > LIMIT_GIT_URL)

@@ -11,9 +11,8 @@
 #include "base/mem.h"
 #include "base/path/path_pattern.h"
 #include "base/str.h"
+#include "model/value/registry_host.h"
 
-#define DEFAULT_DOMAIN "docker.io"
-#define LEGACY_DOMAIN "index.docker.io"
 #define OFFICIAL_PREFIX "library/"
 #define ALNUM "0123456789abcdefghijklmnopqrstuvwxyz"
 #define HEX "0123456789abcdef"
@@ -169,7 +168,7 @@ static bool first_is_domain(struct span s)
 static int name_split(struct span name, struct image_ref *ret, struct err *e)
 {
 	const char *slash = memchr(name.p, '/', name.n), *end = name.p + name.n;
-	struct span domain = {DEFAULT_DOMAIN, strlen(DEFAULT_DOMAIN)}, path = name;
+	struct span domain = {REGISTRY_HUB, strlen(REGISTRY_HUB)}, path = name;
 
 	if (slash && first_is_domain(span_of(name.p, slash))) {
 		domain = span_of(name.p, slash);
@@ -178,8 +177,8 @@ static int name_split(struct span name, struct image_ref *ret, struct err *e)
 			return err_set(e, -EINVAL, "\"%.*s\" is not a valid registry host[:port]",
 				       (int)domain.n, domain.p);
 	}
-	if (span_is(domain, LEGACY_DOMAIN))
-		domain = (struct span){DEFAULT_DOMAIN, strlen(DEFAULT_DOMAIN)};
+	if (span_is(domain, REGISTRY_HUB_INDEX))
+		domain = (struct span){REGISTRY_HUB, strlen(REGISTRY_HUB)};
 	if (span_has_upper(path))
 		return err_set(e, -EINVAL, "repository name (%.*s) must be lowercase", (int)path.n,
 			       path.p);
@@ -189,7 +188,7 @@ static int name_split(struct span name, struct image_ref *ret, struct err *e)
 			       "separated by . _ - or /)",
 			       (int)path.n, path.p);
 	ret->domain = xstrndup(domain.p, domain.n);
-	ret->path = span_is(domain, DEFAULT_DOMAIN) && !memchr(path.p, '/', path.n)
+	ret->path = span_is(domain, REGISTRY_HUB) && !memchr(path.p, '/', path.n)
 			    ? xasprintf(OFFICIAL_PREFIX "%.*s", (int)path.n, path.p)
 			    : xstrndup(path.p, path.n);
 	if (strlen(ret->domain) + 1 + strlen(ret->path) > LIMIT_IMAGE_NAME)
@@ -316,7 +315,7 @@ char *image_ref_familiar_name(const struct image_ref *ref)
 	size_t skip = strlen(OFFICIAL_PREFIX);
 	const char *slash;
 
-	if (!ref->path || strcmp(ref->domain, DEFAULT_DOMAIN) != 0)
+	if (!ref->path || strcmp(ref->domain, REGISTRY_HUB) != 0)
 		return image_ref_name(ref);
 	if (strncmp(ref->path, OFFICIAL_PREFIX, skip) == 0 && !strchr(ref->path + skip, '/'))
 		return xstrdup(ref->path + skip);
@@ -348,6 +347,6 @@ int image_ref_match(const struct image_ref *ref, const char *pattern, struct err
 	if (rc || path_match(pattern, name))
 		return 1;
 	/* A wildcard must not match the default registry: scripts remove what they list. */
-	return str_has_prefix(pattern, DEFAULT_DOMAIN "/") &&
+	return str_has_prefix(pattern, REGISTRY_HUB "/") &&
 	       (path_match(pattern, full_text) || path_match(pattern, full_name));
 }

@@ -5,6 +5,7 @@
 
 #include "base/limits/image.h"
 #include "base/text/base64.h"
+#include "model/value/registry_host.h"
 #include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
 
@@ -145,23 +146,11 @@ void registry_upload_wake(struct registry *r)
 	(void)pthread_mutex_unlock(&r->lock);
 }
 
-/* Extracts the domain. Clients refer to Docker Hub as "https://index.docker.io/v1/". */
-static char *domain_of_server(const char *server)
-{
-	const char *host = strstr(str_or_empty(server), "://");
-	auto_free char *ret = NULL;
-
-	host = host ? host + 3 : str_or_empty(server);
-	ret = xstrndup(host, strcspn(host, "/"));
-	if (!*ret || strcmp(ret, "index.docker.io") == 0 || strcmp(ret, REGISTRY_HUB_HOST) == 0)
-		return xstrdup(REGISTRY_HUB);
-	return TAKE_PTR(ret);
-}
-
 int registry_check_login(struct registry *r, const struct registry_login *creds,
 			 struct cancel *cancel, char **ret_identity, struct err *e)
 {
-	struct image_ref ref = {.domain = domain_of_server(creds->server)};
+	struct image_ref ref = {
+		.domain = registry_host(str_is_set(creds->server) ? creds->server : REGISTRY_HUB)};
 	struct repository repo;
 	struct registry_conn *conn;
 	struct response a;

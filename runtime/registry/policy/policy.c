@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/limits/registry.h"
+#include "base/url.h"
 
 #define DELAY_MS 500    /* before the second attempt */
 #define DELAY_DOUBLES 3 /* times */
@@ -17,7 +18,7 @@ bool policy_is_insecure_address(const struct registry_settings *s, const struct 
 	struct net_prefix subnet;
 
 	STRS_EACH (text, &s->insecure)
-		if (net_prefix_parse(registry_insecure_entry(text), &subnet) == 0 &&
+		if (net_prefix_parse(url_skip_scheme(text), &subnet) == 0 &&
 		    net_prefix_contains(&subnet, ip))
 			return true;
 	return net_ip_is_loopback(ip);
@@ -28,7 +29,7 @@ static bool is_listed(const struct registry_settings *s, const struct origin *o)
 	STRS_EACH (text, &s->insecure) {
 		struct host_port parts;
 
-		host_port_split(registry_insecure_entry(text), &parts);
+		host_port_split(url_skip_scheme(text), &parts);
 		if (strcmp(parts.host, o->host) == 0 && (!parts.port || parts.port == o->port))
 			return true;
 	}

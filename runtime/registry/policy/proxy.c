@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
+#include "base/url.h"
 
 #define SPACE " \t\r\n"
 
@@ -69,11 +70,12 @@ static bool is_bypassed(const struct registry_proxies *p, const struct origin *t
 
 static char *url_with_port(const char *setting, const char *default_port)
 {
-	const char *text = str_or_empty(setting), *mark = strstr(text, "://");
-	const char *user = mark ? mark + 3 : text, *at = strrchr(user, '@');
-	const char *host = at ? at + 1 : user;
-	auto_free char *scheme = mark ? xstrndup(text, (size_t)(mark - text)) : xstrdup("http");
-	auto_free char *address = xstrndup(host, strcspn(host, "/"));
+	const char *text = str_or_empty(setting), *user = url_skip_scheme(text);
+	const char *at = strrchr(user, '@'), *host = at ? at + 1 : user;
+	auto_free char *scheme = user != text
+					 ? xstrndup(text, (size_t)(user - text) - strlen("://"))
+					 : xstrdup("http");
+	auto_free char *address = url_host(host);
 	auto_buf url = BUF_INIT(3 * strlen(text) + 32);
 	struct host_port parts;
 

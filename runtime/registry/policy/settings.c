@@ -8,6 +8,8 @@
 
 #include "base/addr.h"
 #include "base/mem.h"
+#include "base/str.h"
+#include "base/url.h"
 
 #define DOWNLOADS 3
 #define UPLOADS 5
@@ -54,27 +56,16 @@ void registry_settings_fill(struct registry_settings *s)
 
 static bool is_url(const char *text)
 {
-	const char *host = strncmp(text, "https://", 8) == 0  ? text + 8
-			   : strncmp(text, "http://", 7) == 0 ? text + 7
-							      : "";
-
-	return *host && *host != '/' && !strpbrk(host, "@?# \t\r\n");
-}
-
-const char *registry_insecure_entry(const char *text)
-{
-	const char *host = strstr(text, "://");
-
-	return host ? host + 3 : text;
+	return (str_has_prefix(text, "https://") || str_has_prefix(text, "http://")) &&
+	       url_has_bare_host(text) && !strpbrk(text, "@?# \t\r\n");
 }
 
 static bool is_host_or_subnet(const char *text)
 {
-	const char *host = registry_insecure_entry(text);
+	const char *host = url_skip_scheme(text);
 	struct net_prefix subnet;
 
-	if (host != text && strncasecmp(text, "http://", 7) != 0 &&
-	    strncasecmp(text, "https://", 8) != 0)
+	if (host != text && !url_is_http(text))
 		return false;
 	return *host && !strpbrk(host, "@?# \t\r\n") &&
 	       (!strchr(host, '/') || net_prefix_parse(host, &subnet) == 0);

@@ -8,9 +8,7 @@
 
 #include "base/table/table.h"
 #include "model/value/image_ref.h"
-
-#define REGISTRY_HUB "docker.io"
-#define REGISTRY_HUB_HOST "registry-1.docker.io"
+#include "model/value/registry_host.h"
 
 struct registry_proxies {
 	char *http;
@@ -33,5 +31,3 @@ extern const struct table registry_settings_table;
 void registry_settings_fill(struct registry_settings *s);
 /* Validates the settings. Returns 0 or -EINVAL. */
 int registry_settings_check(const struct registry_settings *s, struct err *e);
-/* Strips the scheme from an entry of insecure-registries, as dockerd does. */
-const char *registry_insecure_entry(const char *text);

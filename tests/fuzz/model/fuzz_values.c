@@ -15,6 +15,7 @@
  * Covers: model/host/userns.c:*_parse model/wire/trace.c:*_parse model/wire/publish_on.c:*_parse
  * Covers: model/swarm/node.c:*_parse model/swarm/task.c:*_parse model/swarm/service.c:*_parse
  * Covers: scheduler/constraint.c builder/source/git_url.c builder/common/url.c
+ * Covers: base/url.c:url_split,url_skip_scheme,url_hide_login
  * Covers: builder/files/chmod.c builder/cache/filter.c runtime/registry/policy/proxy.c
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c

@@ -9,6 +9,7 @@
 #include "base/limits/image.h"
 #include "base/mem.h"
 #include "model/value/image_ref.h"
+#include "model/value/registry_host.h"
 
 #define D64 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define D "sha256:" D64
@@ -223,6 +224,21 @@ static void patterns_match_as_path_match_does(void **state)
 	}
 }
 
+static void every_address_of_a_registry_names_the_same_one(void **state)
+{
+	static const char *const hub[] = {"docker.io", "https://index.docker.io/v1/",
+					  "registry-1.docker.io"};
+
+	for (size_t i = 0; i < ARRAY_LEN(hub); i++)
+		for (size_t k = 0; k < ARRAY_LEN(hub); k++)
+			assert_true(registry_is_same(hub[i], hub[k]));
+	assert_true(registry_is_same("http://host:5000/v2/", "host:5000"));
+	assert_false(registry_is_same("host", "host:5000"));
+	assert_false(registry_is_same("docker.io.example.com", "docker.io"));
+	assert_false(registry_is_same("https://docker.io@example.com", "docker.io"));
+	assert_false(registry_is_same("", "docker.io"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -231,6 +247,7 @@ int main(void)
 		TEST(lengths_end_at_their_bounds),
 		TEST(ids_and_digests_stand_alone),
 		TEST(patterns_match_as_path_match_does),
+		TEST(every_address_of_a_registry_names_the_same_one),
 	};
 
 	return RUN_TESTS(tests);
