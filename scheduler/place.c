@@ -9,6 +9,7 @@
  * Nodes whose disk is full, or that may be down, are left out. A second pass includes them if
  * tasks remain.
  */
+#include "base/fnv.h"
 #include "scheduler/placing.h"
 
 #include <assert.h>
@@ -24,11 +25,7 @@ uint64_t sched_mix(uint64_t x)
 
 uint64_t sched_hash(const char *s)
 {
-	uint64_t h = 0xcbf29ce484222325u;
-
-	for (; *s; s++)
-		h = (h ^ (uint8_t)*s) * 0x100000001b3u;
-	return sched_mix(h);
+	return sched_mix(fnv64_text(s));
 }
 
 static bool rank_before(const struct sched_rank *a, const struct sched_rank *b)

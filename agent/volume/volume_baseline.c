@@ -12,6 +12,7 @@
 #include "agent/volume/volume_local.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/fnv.h"
 #include "base/mem.h"
 
 #define BASELINE "baseline"
@@ -20,14 +21,6 @@
 struct baseline {
 	uint64_t files, sum;
 };
-
-/* Adds bytes to an FNV-1a hash. */
-static uint64_t hash_add(uint64_t hash, const void *p, size_t n)
-{
-	for (const unsigned char *at = p; n-- > 0; at++)
-		hash = (hash ^ *at) * 0x100000001b3u;
-	return hash;
-}
 
 static int64_t time_ns(struct timespec t)
 {
@@ -39,11 +32,10 @@ static uint64_t entry_hash(const FTSENT *f, size_t root_len)
 {
 	const struct stat *st = f->fts_statp;
 	const int64_t file[] = {st->st_size, time_ns(st->st_mtim)};
-	uint64_t hash =
-		hash_add(0xcbf29ce484222325u, f->fts_path + root_len, f->fts_pathlen - root_len);
+	uint64_t hash = fnv64_add(FNV64_BASIS, f->fts_path + root_len, f->fts_pathlen - root_len);
 
-	hash = hash_add(hash, &st->st_ino, sizeof st->st_ino);
-	return S_ISDIR(st->st_mode) ? hash : hash_add(hash, file, sizeof file);
+	hash = fnv64_add(hash, &st->st_ino, sizeof st->st_ino);
+	return S_ISDIR(st->st_mode) ? hash : fnv64_add(hash, file, sizeof file);
 }
 
 /*

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/fnv.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/controller/holds.h"
@@ -426,15 +427,6 @@ static bool takes_tasks(const struct node *n)
 	       n->spec.availability == AVAILABILITY_ACTIVE;
 }
 
-static uint64_t text_hash(const char *text)
-{
-	uint64_t h = 0xcbf29ce484222325u;
-
-	for (; *text; text++)
-		h = (h ^ (uint8_t)*text) * 0x100000001b3u;
-	return h;
-}
-
 static void rebalance_node_event(struct controller *controller, const struct store *s,
 				 const struct node *old, const struct node *cur)
 {
@@ -448,7 +440,7 @@ static void rebalance_node_event(struct controller *controller, const struct sto
 	else
 		scheduler_node_remove(c->s, old->o.id);
 	if (takes_tasks(cur) != takes_tasks(old))
-		c->nodes ^= text_hash((cur ? cur : old)->o.id);
+		c->nodes ^= fnv64_text((cur ? cur : old)->o.id);
 	HASH_ITER (hh, c->balances, b, next)
 		(void)idset_add(&c->dirty, b->id);
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fnv.h"
 #include "base/limits/swarm/problems.h"
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
@@ -134,14 +135,14 @@ void managers_problems(size_t managers, const struct problem_sink *sink)
 		problem_report(sink, &d, "The swarm has two managers");
 }
 
-/* Hashes only the letters (FNV-1a), so that a warning keeps its ID while its numbers change. */
+/* Hashes only the letters, so that a warning keeps its ID while its numbers change. */
 static uint32_t warning_hash(const char *text)
 {
-	uint32_t hash = 0x811c9dc5;
+	uint32_t hash = FNV32_BASIS;
 
 	for (; *text; text++)
 		if (isalpha((unsigned char)*text))
-			hash = (hash ^ (uint8_t)*text) * 0x01000193;
+			hash = fnv32_byte(hash, (uint8_t)*text);
 	return hash;
 }
 

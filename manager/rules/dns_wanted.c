@@ -4,6 +4,7 @@
 #include "manager/rules/dns_wanted.h"
 
 #include "base/clock.h"
+#include "base/fnv.h"
 #include "base/limits/network/tunnel.h"
 #include "base/limits/swarm/dns_duty.h"
 #include "base/str.h"
@@ -99,13 +100,12 @@ void dns_routed_names(const struct store *s, const struct proxy_settings *settin
 uint64_t dns_names_digest(const struct strs *names, const char *zone)
 {
 	auto_free char *suffix = xasprintf(".%s", zone);
-	uint64_t digest = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+	uint64_t digest = FNV64_BASIS;
 
 	STRS_EACH (name, names) {
 		if (!str_same(name, zone) && !str_has_suffix(name, suffix))
 			continue;
-		for (size_t i = 0, n = strlen(name); i <= n; i++)
-			digest = (digest ^ (uint8_t)name[i]) * UINT64_C(0x100000001b3);
+		digest = fnv64_add(digest, name, strlen(name) + 1);
 	}
 	return digest | 1;
 }

@@ -7,19 +7,16 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/fnv.h"
 #include "base/limits/swarm/audit.h"
 #include "base/mem.h"
 
 #define SITE_BYTES 6 /* of an IPv6 address */
 
-/* FNV-1a. Only admins choose names, so a caller cannot arrange a collision with another's name. */
+/* Only admins choose names, so a caller cannot arrange a collision with another's name. */
 static uint64_t key_hash(enum caller_kind kind, const void *p, size_t n)
 {
-	uint64_t hash = (0xcbf29ce484222325 ^ kind) * 0x100000001b3;
-
-	for (size_t i = 0; i < n; i++)
-		hash = (hash ^ ((const uint8_t *)p)[i]) * 0x100000001b3;
-	return hash;
+	return fnv64_add(fnv64_byte(FNV64_BASIS, (uint8_t)kind), p, n);
 }
 
 static uint64_t address_key(enum caller_kind kind, const char *address)

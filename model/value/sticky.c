@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/fnv.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "model/value/labels.h"
@@ -45,10 +46,8 @@ TABLE_DEFINE(sticky_volumes, sticky_volumes_fields, TABLE_REST(sticky_volumes));
 /* Computes the FNV-1a hash. It is stored and sent between nodes, so it must never change. */
 static void name_hash(const char *name, uint8_t ret[STICKY_HASH_LEN])
 {
-	uint64_t hash = 0xcbf29ce484222325;
+	uint64_t hash = fnv64_text(name);
 
-	for (; *name; name++)
-		hash = (hash ^ (uint8_t)*name) * 0x100000001b3;
 	for (size_t i = 0; i < STICKY_HASH_LEN; i++, hash >>= 8)
 		ret[i] = (uint8_t)hash;
 }

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "base/fnv.h"
+
 int net_host_check(const struct net_host *h, struct err *e)
 {
 	size_t n = h->tag != NULL ? strlen(h->tag) : 0;
@@ -21,10 +23,8 @@ int net_host_check(const struct net_host *h, struct err *e)
 void net_tag_from(const char *text, char ret[NET_TAG_MAX + 1])
 {
 	static const char digits[] = "abcdefghijklmnopqrstuvwxyz0123456789";
-	uint64_t hash = 0xcbf29ce484222325u; /* FNV-1a; it need not be cryptographic */
+	uint64_t hash = fnv64_text(text);
 
-	for (const char *c = text; *c != '\0'; c++)
-		hash = (hash ^ (uint8_t)*c) * 0x100000001b3u;
 	for (int i = 0; i < NET_TAG_MAX; i++) {
 		ret[i] = digits[hash % (sizeof(digits) - 1)];
 		hash /= sizeof(digits) - 1;

@@ -13,6 +13,7 @@
 
 #include "agent/container/logs/container_log.h"
 #include "base/file.h"
+#include "base/fnv.h"
 #include "base/log.h"
 #include "model/swarm/grant.h"
 
@@ -20,8 +21,6 @@
 #define DELETED "deleted"   /* the name of a log while it is being deleted */
 #define TRIM_PART 10 /* a trim frees this fraction of a limit, so that the next one is rare */
 #define CRASH_XATTR "user.shoal.crash" /* of a log's directory: archive_crash() in decimal */
-#define FNV_BASIS 2166136261u
-#define FNV_PRIME 16777619u
 #define CRASH_TEXT_MAX sizeof "-2147483648"
 
 /* ---- Names ---- */
@@ -45,10 +44,7 @@ static uint64_t slot_of(const struct container *c)
 /* Adds a text and its NUL to an FNV-1a hash. */
 static uint32_t hash_add(uint32_t hash, const char *text)
 {
-	do
-		hash = (uint32_t)((uint64_t)(hash ^ (unsigned char)*text) * FNV_PRIME);
-	while (*text++);
-	return hash;
+	return fnv32_add(hash, text, strlen(text) + 1);
 }
 
 /* Leaves out the texts into which a placeholder has put the task's ID. */
@@ -63,7 +59,7 @@ static uint32_t hash_add_shared(uint32_t hash, const struct strs *texts, const c
 int archive_crash(const struct container *c)
 {
 	bool soon = c->finished_ns - c->started_ns < LIMIT_ARCHIVE_CRASH_S * NS_PER_SEC;
-	uint32_t hash = FNV_BASIS ^ (uint32_t)c->exit_code;
+	uint32_t hash = FNV32_BASIS ^ (uint32_t)c->exit_code;
 
 	if (!c->started_ns || !soon || !c->exit_code)
 		return 0;

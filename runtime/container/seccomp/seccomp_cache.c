@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/fnv.h"
 #include "base/mem.h"
 #include "runtime/container/seccomp/seccomp_table.h"
 
@@ -29,12 +30,7 @@ static const char magic[8] = "shoalbpf";
 
 static uint64_t checksum(const void *p, size_t n)
 {
-	const uint8_t *bytes = p;
-	uint64_t h = 0xcbf29ce484222325ULL;
-
-	for (size_t i = 0; i < n; i++)
-		h = (h ^ bytes[i]) * 0x100000001b3ULL;
-	return h;
+	return fnv64_add(FNV64_BASIS, p, n);
 }
 
 int seccomp_filter_load(const char *path, struct buf *ret, struct err *e)
