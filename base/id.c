@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 
 /* The most digits whose value, shifted by a byte, fits in 64 bits; and 36 to that power. */
@@ -94,26 +95,14 @@ void hex_encode(const uint8_t *bytes, size_t n, char *ret)
 	ret[2 * n] = '\0';
 }
 
-static int hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	if (c >= 'A' && c <= 'F')
-		return c - 'A' + 10;
-	return -1;
-}
-
 int hex_decode(const char *text, uint8_t *ret, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
-		int hi = hex_digit(text[2 * i]);
-		int lo = hi < 0 ? -1 : hex_digit(text[2 * i + 1]);
+		int byte = hex_byte(text + 2 * i);
 
-		if (lo < 0)
+		if (byte < 0)
 			return -EINVAL;
-		ret[i] = (uint8_t)(hi * 16 + lo);
+		ret[i] = (uint8_t)byte;
 	}
 	return text[2 * n] ? -EINVAL : 0;
 }

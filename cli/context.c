@@ -7,14 +7,14 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/id.h"
 
 static void context_id(const char *name, char ret[2 * SHA256_LEN + 1])
 {
 	uint8_t digest[SHA256_LEN];
 
 	crypto_sha256(name, strlen(name), digest);
-	for (size_t i = 0; i < SHA256_LEN; i++)
-		(void)snprintf(ret + 2 * i, 3, "%02x", digest[i]);
+	hex_encode(digest, SHA256_LEN, ret);
 }
 
 static int context_meta_read(const char *dir, const char *id, json_t **ret, struct err *e)

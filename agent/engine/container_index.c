@@ -11,6 +11,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_running.h"
+#include "base/hex.h"
 #include "base/limits/stopped.h"
 #include "base/table/table_packed.h"
 
@@ -231,7 +232,7 @@ static bool find_by_prefix(struct engine *engine, const char *ref, struct contai
 	size_t n = strlen(ref);
 
 	*ret = NULL;
-	if (!n || strspn(ref, "0123456789abcdef") != n)
+	if (!n || hex_span(ref) != n)
 		return true;
 	if (n >= ID_PREFIX_LEN) {
 		id_prefix_of(ref, prefix);

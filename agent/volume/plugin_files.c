@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/limits/ids.h"
 #include "base/limits/volume.h"
 #include "base/str.h"
@@ -61,7 +62,7 @@ static void plugin_file_add(const char *path, const struct stat *st, const char 
  */
 static int plugin_entry_counts(const struct dirent *d)
 {
-	return d->d_name[0] != '.' && strspn(d->d_name, "0123456789abcdef") != ID_HOST_LEN;
+	return d->d_name[0] != '.' && hex_span(d->d_name) != ID_HOST_LEN;
 }
 
 static void plugin_dir_scan(const char *dir, const char *parent, bool sockets,

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/fs/lookup.h"
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/str.h"
 #include "model/service/mount.h"
@@ -150,8 +151,7 @@ static void got_done(struct job *j)
 static bool is_anonymous(const struct volume *v)
 {
 	return strmap_get(&v->labels, VOLUME_ANONYMOUS) ||
-	       (!v->named && strlen(v->name) == ID_HOST_LEN &&
-		strspn(v->name, "0123456789abcdef") == ID_HOST_LEN);
+	       (!v->named && hex_is_exactly(v->name, ID_HOST_LEN));
 }
 
 /* Adds the volume to the results, or returns -errno. volume.json may be missing or damaged. */

@@ -3,17 +3,17 @@
  *
  * It follows "Requests" in gRPC's PROTOCOL-HTTP2.md.
  */
-#include <ctype.h>
 
 #include "base/grpc/grpc_impl.h"
+#include "base/hex.h"
 
 static char *message_decode(const char *text)
 {
 	char *decoded = xmalloc(strlen(text) + 1), *to = decoded;
 
 	for (const char *p = text; *p; p++) {
-		if (*p == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2])) {
-			*to++ = (char)strtol((char[]){p[1], p[2], '\0'}, NULL, 16);
+		if (*p == '%' && hex_byte(p + 1) >= 0) {
+			*to++ = (char)hex_byte(p + 1);
 			p += 2;
 		} else {
 			*to++ = *p;

@@ -9,19 +9,9 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/hex.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-
-static int hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	if (c >= 'A' && c <= 'F')
-		return c - 'A' + 10;
-	return -1;
-}
 
 int http_url_decode(char *text, int plus)
 {
@@ -29,12 +19,11 @@ int http_url_decode(char *text, int plus)
 
 	for (const char *p = text; *p; p++) {
 		if (*p == '%') {
-			int hi = hex_digit(p[1]);
-			int lo = hi < 0 ? -1 : hex_digit(p[2]);
+			int byte = hex_byte(p + 1);
 
-			if (lo < 0 || (hi == 0 && lo == 0))
+			if (byte <= 0)
 				return -EINVAL;
-			*to++ = (char)(hi << 4 | lo);
+			*to++ = (char)byte;
 			p += 2;
 		} else {
 			*to++ = plus && *p == '+' ? ' ' : *p;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/limits/tar.h"
 #include "base/tar/tar_decode.h"
 #include "base/text/base64.h"
@@ -71,15 +72,12 @@ static void pax_encoded_xattr(struct tar_pax *pax, char *name, char *value)
 	char *to = name;
 
 	for (const char *at = name; *at; at++, to++) {
-		char hex[3] = "";
-
 		*to = *at;
 		if (*at != '%')
 			continue;
-		(void)snprintf(hex, sizeof hex, "%.2s", at + 1);
-		if (strspn(hex, "0123456789ABCDEFabcdef") != 2)
+		if (hex_byte(at + 1) < 0)
 			return;
-		*to = (char)strtoul(hex, NULL, 16);
+		*to = (char)hex_byte(at + 1);
 		at += 2;
 	}
 	*to = '\0';

@@ -10,6 +10,7 @@
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/fs/below.h"
+#include "base/hex.h"
 #include "base/limits/build/client.h"
 #include "base/limits/build/source.h"
 #include "base/parse.h"
@@ -28,10 +29,7 @@ static const char *digest_hex(const char *digest)
 	if (!digest || strncmp(digest, DIGEST_PREFIX, strlen(DIGEST_PREFIX)) != 0)
 		return NULL;
 	hex = digest + strlen(DIGEST_PREFIX);
-	return strspn(hex, "0123456789abcdef") == 2 * (size_t)SHA256_LEN &&
-			       !hex[2 * (size_t)SHA256_LEN]
-		       ? hex
-		       : NULL;
+	return hex_is_exactly(hex, 2 * (size_t)SHA256_LEN) ? hex : NULL;
 }
 
 char *cache_dir_blob(const char *dir, const char *digest)

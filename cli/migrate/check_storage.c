@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/limits/ids.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
@@ -275,7 +276,7 @@ static void unused_check(struct migration *m, const struct host *h)
 {
 	DOC_EACH (volume, doc_at(h->volumes, "Volumes")) {
 		const char *name = doc_text(volume, "Name");
-		bool used = strspn(name, "0123456789abcdef") == ID_HOST_LEN; /* anonymous */
+		bool used = hex_span(name) == ID_HOST_LEN; /* anonymous */
 
 		LIST_EACH (v, &m->moves)
 			used |= strs_has(&v->volumes, name);

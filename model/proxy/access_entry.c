@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/str.h"
 #include "model/value/labels.h"
@@ -80,8 +81,8 @@ static void text_decode(char *ret, size_t max, const char *text, char escape)
 		uint8_t byte = (uint8_t)*text;
 		bool plain;
 
-		if (*text == escape && isxdigit((uint8_t)text[1]) && isxdigit((uint8_t)text[2])) {
-			(void)hex_decode((const char[]){text[1], text[2], '\0'}, &byte, 1);
+		if (*text == escape && hex_byte(text + 1) >= 0) {
+			byte = (uint8_t)hex_byte(text + 1);
 			text += 2;
 		}
 		plain = byte > ' ' && byte <= '~';

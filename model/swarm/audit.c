@@ -6,6 +6,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/limits/swarm/audit.h"
 #include "base/mem.h"
@@ -72,7 +73,7 @@ enum audit_class audit_id_class(const char *id)
 	enum audit_class cls = 0;
 
 	if (!id || strlen(id) != AUDIT_ID_LEN || id[1] != '.' ||
-	    strspn(id + KEY_AT, "0123456789abcdef") != AUDIT_ID_LEN - KEY_AT)
+	    hex_span(id + KEY_AT) != AUDIT_ID_LEN - KEY_AT)
 		return AUDIT_CLASSES;
 	while (cls < AUDIT_CLASSES && id[0] != *audit_class_prefix(cls))
 		cls++;

@@ -17,6 +17,7 @@
 #include "base/str.h"
 #include "model/swarm/network.h"
 #include "model/value/http_name.h"
+#include "model/value/registry_host.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -192,7 +193,7 @@ static char *repository_qualify(const char *name)
 	bool has_registry = name[strlen(first)] && is_registry(first);
 	const char *path = has_registry ? name + strlen(first) + 1 : name;
 	bool hub = !has_registry || strcmp(first, "docker.io") == 0 ||
-		   strcmp(first, "index.docker.io") == 0;
+		   strcmp(first, REGISTRY_HUB_INDEX) == 0;
 
 	if (!consists_of(path, LOWER DIGITS "._-/") || strstr(path, "..") || strstr(path, "//") ||
 	    path[0] == '/' || (has_registry && !registry_is_valid(first)))
@@ -221,7 +222,7 @@ static char *image_prefix(const char *granted)
 	auto_free char *name = NULL;
 
 	if (n <= first + 1 && is_registry(registry)) {
-		if (strcmp(registry, "index.docker.io") == 0)
+		if (strcmp(registry, REGISTRY_HUB_INDEX) == 0)
 			return xstrdup("docker.io/");
 		return registry_is_valid(registry) ? xasprintf("%s/", registry) : NULL;
 	}

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/fnv.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "model/swarm/node.h"
@@ -76,10 +77,9 @@ enum exit_cause exit_cause_of(const struct task_exit *x)
  */
 static uint32_t code_bind(uint8_t code, const char *message)
 {
-	uint32_t hash = 2166136261u;
+	const char *text = str_or_empty(message);
+	const uint32_t hash = fnv32_add(FNV32_BASIS, text, strlen(text));
 
-	for (const char *p = str_or_empty(message); *p; p++)
-		hash = (hash ^ (uint8_t)*p) * 16777619u;
 	return (hash & ~(uint32_t)UINT8_MAX) | code;
 }
 

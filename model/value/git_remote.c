@@ -10,6 +10,7 @@
 
 #include "base/addr.h"
 #include "base/crypt/secret_buf.h"
+#include "base/hex.h"
 #include "base/limits/swarm/git.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
@@ -118,8 +119,7 @@ int git_branch_check(const char *branch, struct err *e)
 
 bool git_is_object_id(const char *text, size_t n)
 {
-	return (n == GIT_SHA1_DIGITS || n == GIT_SHA256_DIGITS) &&
-	       strspn(text, "0123456789abcdef") >= n;
+	return (n == GIT_SHA1_DIGITS || n == GIT_SHA256_DIGITS) && hex_span(text) >= n;
 }
 
 /* ---- Credentials ---- */

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/crypt/crypto.h"
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/limits/swarm/oidc.h"
 #include "base/mem.h"
@@ -17,7 +18,6 @@
 #define SUBJECT_MARK " sub="
 #define ISSUER_MARK " iss="
 #define ID_MARK " id="
-#define HEX "0123456789abcdef"
 /* Bytes of the parts of an identity that has an ID. With the marks, they fill the limit. */
 #define LABEL_MAX 80
 #define SUBJECT_MAX 49
@@ -153,7 +153,7 @@ static char *label_name(const char *identity)
 
 bool person_ref_is_id(const char *ref)
 {
-	return strlen(ref) >= PERSON_ID_SHORT && !ref[strspn(ref, HEX)];
+	return strlen(ref) >= PERSON_ID_SHORT && !ref[hex_span(ref)];
 }
 
 bool person_is_named(const char *identity, const char *ref)

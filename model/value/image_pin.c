@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 
 #define DIGEST_PREFIX "sha256:"
@@ -33,7 +34,7 @@ TABLE_DEFINE(image_pins, image_pins_fields, TABLE_REST(image_pins));
 
 static bool pin_text_is_hex(const char *text)
 {
-	return strlen(text) == DIGEST_DIGITS && strspn(text, "0123456789abcdef") == DIGEST_DIGITS;
+	return hex_is_exactly(text, DIGEST_DIGITS);
 }
 
 static bool pin_text_is_digest(const char *text)

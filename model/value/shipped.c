@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -39,7 +40,7 @@ bool shipped_parse(const char *text, struct shipped *ret)
 	if (n == 0 || n > LIMIT_STACK_NAME || stack[n] != ':')
 		return false;
 	hex = stack + n + 1;
-	if (strspn(hex, "0123456789abcdef") != HEX_LEN || hex[HEX_LEN])
+	if (!hex_is_exactly(hex, HEX_LEN))
 		return false;
 	(void)snprintf(ret->stack, sizeof ret->stack, "%.*s", (int)n, stack);
 	(void)snprintf(ret->layer, sizeof ret->layer, DIGEST_PREFIX "%.*s", HEX_LEN, hex);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "runtime/container/root/mount_foreign.h"
 
 #define SHM_PATH "/dev/shm"
@@ -45,7 +46,7 @@ static bool hostname_is_default(const char *name)
 {
 	char own[HOST_NAME_MAX + 1] = "";
 
-	return (strlen(name) == 12 && !name[strspn(name, "0123456789abcdef")]) ||
+	return hex_is_exactly(name, 12) ||
 	       (gethostname(own, sizeof own) == 0 && strcmp(name, own) == 0);
 }
 

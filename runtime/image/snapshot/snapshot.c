@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/fs/lookup.h"
+#include "base/hex.h"
 #include "base/limits/ids.h"
 #include "runtime/image/layer/usage.h"
 #include "runtime/image/store/store_impl.h"
@@ -25,7 +26,7 @@ TABLE_DEFINE(snapshot, snapshot_fields);
 
 static int container_check(const char *id, struct err *e)
 {
-	if (strlen(id) != ID_HOST_LEN || strspn(id, "0123456789abcdef") != ID_HOST_LEN)
+	if (!hex_is_exactly(id, ID_HOST_LEN))
 		return err_set(e, -EINVAL, "\"%.100s\" is not a valid container ID", id);
 	return 0;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/limits/ids.h"
 #include "base/log.h"
 #include "model/value/shipped.h"
@@ -86,8 +87,7 @@ static int find_prefix(struct image_store *store, const char *text,
 
 	if (strncmp(text, "sha256:", 7) == 0)
 		text += 7;
-	if (*text == '\0' || strlen(text) > ID_HOST_LEN ||
-	    strspn(text, "0123456789abcdef") != strlen(text))
+	if (*text == '\0' || strlen(text) > ID_HOST_LEN || hex_span(text) != strlen(text))
 		return 0;
 	rc = db_prepare(store->db,
 			"SELECT id FROM images WHERE id >= ?1 AND id < ?2"
