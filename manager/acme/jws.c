@@ -80,12 +80,16 @@ char *jws_certificate_id(const char *chain)
 /* Converts the compact serialization, which may be NULL, and frees it. */
 static char *jws_flatten(char *compact)
 {
-	auto_free char *text = compact;
-	const char *header = strsep(&compact, "."), *payload = strsep(&compact, ".");
+	auto_free char *header = compact;
+	char *payload, *signature;
 
-	return text ? xasprintf("{\"protected\":\"%s\",\"payload\":\"%s\",\"signature\":\"%s\"}",
-				header, payload, compact)
-		    : NULL;
+	if (!header)
+		return NULL;
+	payload = strchr(header, '.');
+	signature = strrchr(header, '.');
+	*payload++ = *signature++ = '\0';
+	return xasprintf("{\"protected\":\"%s\",\"payload\":\"%s\",\"signature\":\"%s\"}", header,
+			 payload, signature);
 }
 
 char *jws_sign(const struct pkey *k, const struct jws_header *h, const char *payload, struct err *e)

@@ -3,8 +3,8 @@
  *
  * Input: The responses of name servers to queries and dynamic updates
  * Runs in: `shoald`, as root
- * Covers:
- * agent/dns/message.c:dns_response_*,tsig_find,tsig_is_valid,reader_*,record_has_*,record_store,field_text
+ * Covers: agent/dns/message.c:dns_response_*,tsig_find,tsig_is_valid,reader_*
+ * Covers: agent/dns/message.c:record_has_*,record_store,field_text
  */
 #include <assert.h>
 #include <string.h>

@@ -8,7 +8,7 @@
  *
  * Input: Identity tokens, and an issuer's documents and keys
  * Runs in: `shoald`, as root
- * Covers: model/oidc/
+ * Covers: model/oidc/ base/crypt/jose.c:jose_verify,*_import,member_*,curve_find
  */
 #include <assert.h>
 #include <string.h>

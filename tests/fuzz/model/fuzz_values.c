@@ -8,7 +8,8 @@
  * Input: values
  * Runs in: `shoald`, as root; `shoal`
  * Covers: base/addr.c:*_parse base/parse.c base/signal.c base/id.c:hex_decode
- * Covers: base/log.c:log_level_parse base/stream/stream_address.c:*_parse base/text/base64.c
+ * Covers: base/log.c:log_level_parse base/stream/stream_address.c:*_parse
+ * Covers: base/text/base64.c:base64_decode*,base64_digit
  * Covers: base/text/encoding.c base/text/lines.c base/text/pattern.c base/text/utf8.c
  * Covers: model/value/token.c:*_parse,*_format,*_decode model/value/generic.c:*_parse
  * Covers: model/value/external_ca.c model/swarm/grant.c model/netpolicy/netpolicy.c:*_parse
