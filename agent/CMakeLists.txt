@@ -1,1 +1,1 @@
-shoal_library(agent DEPS builder net registry image container model base LDNS YAML ZLIB)
+shoal_library(agent DEPS builder net registry image tool container model base LDNS YAML ZLIB)

@@ -1,1 +1,1 @@
-shoal_library(builder DEPS registry image container model base)
+shoal_library(builder DEPS registry image tool container model base)

@@ -1,5 +1,6 @@
 add_subdirectory(container)
 add_subdirectory(oci)
 add_subdirectory(logging)
+add_subdirectory(tool)
 add_subdirectory(image)
 add_subdirectory(registry)

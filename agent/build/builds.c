@@ -91,6 +91,7 @@ int builds_open(struct engine *engine, struct err *err)
 				      .registry = engine->pulls->registry,
 				      .fetcher = engine->pulls->fetcher,
 				      .run_dir = b->dir,
+				      .tools = {engine->shim_binary, engine->config.exec_root},
 				      .deny_host_network = defaults->build_deny_host_network,
 				      .deny_insecure = defaults->build_deny_insecure,
 				      .run = builds_run,

@@ -3,10 +3,11 @@
  */
 #include "agent/git/server.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "agent/engine/engine_pull.h"
-#include "base/crypt/secret_buf.h"
+#include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/git.h"
 #include "base/metadata_addr.h"
 #include "base/nss/nss.h"
@@ -14,13 +15,11 @@
 #include "base/text/base64.h"
 #include "runtime/registry/policy/proxy.h"
 
-#define KEY_FILE TOOL_HOME "/.ssh/key"
-#define PRIVATE_CA_FILE TOOL_HOME "/ca/private.pem"
+#define BASIC "Basic "
 #define LONG_USER 20 /* bytes from which a user name is taken for a token */
 
 /* A fetch stays one pack, so that the limit on a file's size applies to all of it. */
 static const char git_config[] = "[core]\n"
-				 "hooksPath = /dev/null\n"
 				 "quotePath = false\n"
 				 "bigFileThreshold = 8m\n"
 				 "fsync = none\n"
@@ -28,21 +27,11 @@ static const char git_config[] = "[core]\n"
 				 "unpackLimit = 1\n"
 				 "[pack]\n"
 				 "threads = 1\n"
-				 "[gc]\n"
-				 "auto = 0\n"
-				 "[maintenance]\n"
-				 "auto = false\n"
 				 "[http]\n"
 				 "followRedirects = false\n";
 
 /* The key exchange sntrup761 would multiply the CPU time of a poll. ML-KEM is cheap, and stays. */
-static const char ssh_config[] = "BatchMode yes\n"
-				 "StrictHostKeyChecking yes\n"
-				 "CheckHostIP no\n"
-				 "UpdateHostKeys no\n"
-				 "KexAlgorithms -sntrup*\n"
-				 "LogLevel ERROR\n"
-				 "IdentityFile " KEY_FILE;
+static const char ssh_config[] = "KexAlgorithms -sntrup*\n";
 
 int git_server_init(struct git_server *s, struct engine *engine, const struct git_request *request,
 		    struct err *e)
@@ -56,8 +45,10 @@ int git_server_init(struct git_server *s, struct engine *engine, const struct gi
 		return -EINVAL;
 	if (login->len) {
 		char *basic = base64_encode(login->p, login->len);
+		size_t size = sizeof BASIC + strlen(basic);
 
-		s->basic = secret_copy(basic, strlen(basic) + 1);
+		s->authorization = secret_new(size);
+		(void)snprintf(s->authorization, size, BASIC "%s", basic);
 		mem_burn(basic, strlen(basic));
 	}
 	engine_registry_settings(engine, &settings);
@@ -70,7 +61,7 @@ int git_server_init(struct git_server *s, struct engine *engine, const struct gi
 void git_server_done(struct git_server *s)
 {
 	git_credential_done(&s->credential);
-	secret_free(s->basic, strlen(str_or_empty(s->basic)) + 1);
+	secret_free(s->authorization, strlen(str_or_empty(s->authorization)) + 1);
 	free(s->proxy);
 	free(s->hosts);
 }
@@ -120,38 +111,24 @@ int git_server_pin(struct git_server *s, struct err *e)
 int git_server_start(const struct git_server *s, struct engine *engine, struct tool_config c,
 		     struct tool **ret, struct err *e)
 {
-	const struct git_credential *secret = &s->credential;
-	CLEANUP(secret_buf_done)
-	struct buf config = secret_buf_make(2 * (sizeof git_config + secret->login.len));
+	const struct tool_git git = {.protocols = s->remote.ssh ? "ssh" : "https",
+				     .config = git_config,
+				     .ssh_config = ssh_config,
+				     .authorization = s->authorization,
+				     .authorities = &s->credential.authorities,
+				     .known_hosts = &s->credential.known_hosts,
+				     .key = &s->credential.key};
 	auto_free char *proxy =
 		xasprintf("https_proxy=%s", c.network ? str_or_empty(s->proxy) : "");
-	const char *const env[] = {
-		"HOME=" TOOL_HOME, "GIT_TERMINAL_PROMPT=0", "GIT_SSH=" TOOL_SSH,
-		s->remote.ssh ? "GIT_ALLOW_PROTOCOL=ssh" : "GIT_ALLOW_PROTOCOL=https",
-		secret->authorities.len ? "GIT_SSL_CAINFO=" PRIVATE_CA_FILE
-					: "GIT_SSL_CAINFO=" TOOL_CA_FILE,
-		/* The default directory would add the host's bundle, or load it twice. */
-		"GIT_SSL_CAPATH=" TOOL_HOME "/ca", "GIT_PROXY_SSL_CAINFO=" TOOL_CA_FILE, proxy,
-		c.env ? *c.env : NULL, NULL};
-	const struct tool_file files[] = {
-		{TOOL_HOME "/.gitconfig", config.p, config.max},
-		{PRIVATE_CA_FILE, secret->authorities.p, secret->authorities.len},
-		{TOOL_HOME "/.ssh/config", ssh_config, sizeof ssh_config},
-		{TOOL_HOME "/.ssh/known_hosts", secret->known_hosts.p, secret->known_hosts.len},
-		{KEY_FILE, secret->key.p, secret->key.len},
-	};
+	const char *const env[] = {proxy, c.env ? *c.env : NULL, NULL};
 
-	(void)buf_adds(&config, git_config);
-	if (c.network && s->basic)
-		(void)buf_addf(&config, "extraHeader = Authorization: Basic %s", s->basic);
 	c.program = TOOL_GIT;
 	c.rights = TOOL_UNPRIVILEGED;
 	c.memory_bytes = LIMIT_GIT_MEMORY;
 	c.cut_lines = true;
 	c.input = c.output = -1;
 	c.env = env;
-	c.files = files;
-	c.n_files = c.network ? ARRAY_LEN(files) : 1;
+	c.git = &git;
 	c.ssh = c.network && s->remote.ssh;
 	c.hosts = s->hosts;
 	return tool_start(engine, &c, ret, e);
@@ -163,9 +140,10 @@ void git_server_hide(const struct git_server *s, char *line)
 	size_t user = strcspn(login, ":");
 
 	tool_hide_password(line, str_or_empty(s->proxy));
-	if (!s->basic)
+	if (!s->authorization)
 		return;
-	tool_hide(line, s->basic, strcspn(s->basic, "="));
+	tool_hide(line, s->authorization + strlen(BASIC),
+		  strcspn(s->authorization + strlen(BASIC), "="));
 	tool_hide(line, login + user + 1, strlen(login + user + 1));
 	if (user >= LONG_USER)
 		tool_hide(line, login, user);

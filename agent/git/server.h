@@ -13,9 +13,9 @@
 struct git_server {
 	struct git_remote remote;
 	struct git_credential credential;
-	char *basic; /* the login in base64, or NULL */
-	char *proxy; /* its URL, or NULL */
-	char *hosts; /* the only names and addresses that git can resolve, or NULL */
+	char *authorization; /* the login as the value of that header, or NULL */
+	char *proxy;         /* its URL, or NULL */
+	char *hosts;         /* the only names and addresses that git can resolve, or NULL */
 };
 
 /* Fills in the zeroed `s`. Call git_server_done() in any case. */

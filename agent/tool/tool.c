@@ -5,20 +5,14 @@
 
 #include <ctype.h>
 #include <fcntl.h>
-#include <linux/capability.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
 
-#include "base/ca_store.h"
-#include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/tools.h"
 #include "base/spawn.h"
 #include "runtime/container/jail/jail_tool.h"
-#include "runtime/container/process/caps.h"
 
-/* Only CAP_SYS_ADMIN shows the attributes named trusted.*. The jail denies its other uses. */
-#define READ_CAPABILITIES (CAP_BIT(CAP_DAC_OVERRIDE) | CAP_BIT(CAP_SYS_ADMIN))
 #define SHORT_SECRET 8 /* a shorter one may be part of an ordinary word */
 
 struct tool_pipe {
@@ -37,141 +31,6 @@ struct tool {
 	uv_timer_t timer;
 	struct buf errors;
 };
-
-/* ---- The jail's settings ---- */
-
-static void entry_add(struct buf *b, enum jail_entry kind, const char *first, const char *second)
-{
-	(void)buf_addf(b, "%c%s%c%s%c", kind, first, 0, second, 0);
-}
-
-static void mount_add(struct buf *b, enum jail_entry kind, const struct tool_mount *m)
-{
-	auto_free char *inode = xasprintf("%llu", (unsigned long long)m->inode);
-
-	if (m->inode)
-		entry_add(b, JAIL_INODE, inode, "");
-	entry_add(b, kind, m->source, m->target);
-}
-
-/*
- * Adds the release's program and libraries, or else the host's, as /libexec/NAME. A release has no
- * git, and a jail has one set of libraries, so git also needs the host's ssh.
- */
-static int program_add(struct buf *b, const struct tool_config *c, const char *name,
-		       const char *package, struct err *e)
-{
-	auto_free char *tree = spawn_sibling("..");
-	auto_free char *target = xasprintf("/libexec/%s", name);
-	auto_free char *bundled = xasprintf("%s%s", tree, target);
-	auto_free char *program = c->program == TOOL_GIT ? NULL : spawn_find(bundled);
-	auto_free char *lib = program ? xasprintf("%s/lib", tree) : NULL;
-	static const char *const libraries[] = {"/lib",       "/lib64",         "/usr/lib",
-						"/usr/lib64", "/usr/local/lib", "/etc/ld.so.cache"};
-	bool first = b->len == sizeof(struct jail_tool);
-
-	if (!program)
-		program = spawn_find(name);
-	if (!program && c->program == TOOL_GIT)
-		return err_set(e, -ENOPKG,
-			       "cannot find the program %s on this node; install the package %s on "
-			       "each manager",
-			       name, package);
-	if (!program)
-		return err_set(e, -ENOPKG,
-			       "cannot find the program %s on this node; install the package %s, "
-			       "or a release of Shoal, which includes it",
-			       name, package);
-	entry_add(b, JAIL_SYSTEM, program, target);
-	if (first && lib)
-		entry_add(b, JAIL_SYSTEM, lib, "/lib");
-	for (size_t i = 0; first && !lib && i < ARRAY_LEN(libraries); i++)
-		entry_add(b, JAIL_SYSTEM, libraries[i], libraries[i]);
-	return 0;
-}
-
-/*
- * Some distributions keep git's helpers outside the directories of libraries. Its runs are short
- * and frequent, so compiling the seccomp filter for each would double their cost.
- */
-static void git_files_add(struct buf *b, const struct engine *engine)
-{
-	static const char *const paths[] = {"/usr/libexec/git-core", "/usr/libexec/git",
-					    "/usr/local/libexec/git-core", "/dev/urandom"};
-	auto_free char *filters = xasprintf("%s/seccomp", engine->config.exec_root);
-
-	entry_add(b, JAIL_FILTERS, filters, "");
-	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-		entry_add(b, JAIL_SYSTEM, paths[i], paths[i]);
-}
-
-static void network_add(struct buf *b, const char *hosts)
-{
-	struct ca_store store;
-
-	if (hosts) {
-		entry_add(b, JAIL_FILE, hosts, "/etc/hosts");
-	} else {
-		entry_add(b, JAIL_SYSTEM, "/etc/resolv.conf", "/etc/resolv.conf");
-		entry_add(b, JAIL_SYSTEM, "/etc/hosts", "/etc/hosts");
-	}
-	entry_add(b, JAIL_FILE, hosts ? "hosts: files" : "hosts: files dns", "/etc/nsswitch.conf");
-	ca_store_find(&store);
-	if (store.file)
-		entry_add(b, JAIL_SYSTEM, store.file, TOOL_CA_FILE);
-}
-
-static int settings_write(const struct engine *engine, const struct tool_config *c,
-			  const char *name, struct buf *b, struct err *e)
-{
-	static const uint64_t capabilities[] = {
-		[TOOL_CONTENTS] = CAP_BIT(CAP_DAC_OVERRIDE),
-		[TOOL_READ] = READ_CAPABILITIES,
-		[TOOL_RESTORE] = READ_CAPABILITIES | CAP_BIT(CAP_CHOWN) | CAP_BIT(CAP_FOWNER) |
-				 CAP_BIT(CAP_FSETID) | CAP_BIT(CAP_MKNOD) | CAP_BIT(CAP_SETFCAP),
-		[TOOL_UNPRIVILEGED] = 0,
-	};
-	const uid_t uid = c->rights == TOOL_UNPRIVILEGED ? jail_tool_uid() : 0;
-	auto_free char *user = xasprintf("%s:x:%u:%u::%s:", uid ? name : "root", uid, uid,
-					 uid ? TOOL_HOME : "/tmp");
-	struct jail_tool head = {.capabilities = capabilities[c->rights],
-				 .memory_bytes = c->memory_bytes,
-				 .file_bytes = c->file_bytes,
-				 .uid = uid,
-				 .stall_ms = c->stall_ms,
-				 .network = c->network,
-				 .background = c->background,
-				 .skip_pid = c->skip_pid};
-
-	(void)snprintf(head.hostname, sizeof head.hostname, "%s",
-		       c->hostname ? c->hostname : "shoal");
-	(void)buf_add(b, &head, sizeof head);
-	if (program_add(b, c, name, name, e) < 0 ||
-	    (c->ssh && program_add(b, c, "ssh", "openssh-client", e) < 0))
-		return -ENOPKG;
-	entry_add(b, JAIL_SYSTEM, "/dev/null", "/dev/null");
-	entry_add(b, JAIL_FILE, user, "/etc/passwd");
-	entry_add(b, JAIL_VARIABLE, "PATH=/libexec", "");
-	if (c->program == TOOL_GIT)
-		git_files_add(b, engine);
-	if (c->relay) {
-		auto_free char *shim = spawn_sibling("shoal-shim");
-
-		entry_add(b, JAIL_SYSTEM, shim, "/libexec/shoal-shim");
-	}
-	if (c->network)
-		network_add(b, c->hosts);
-	for (size_t i = 0; i < c->n_covers; i++)
-		mount_add(b, JAIL_COVER, &c->covers[i]);
-	for (const struct tool_mount *m = c->mounts; m != c->mounts + c->n_mounts; m++)
-		mount_add(b, !m->writable ? JAIL_READ : m->create ? JAIL_CREATE : JAIL_WRITE, m);
-	for (const struct tool_file *f = c->files; f != c->files + c->n_files; f++)
-		(void)buf_addf(b, "%c%.*s%c%s%c", JAIL_FILE, (int)f->len,
-			       f->len ? (const char *)f->text : "", 0, f->target, 0);
-	for (const char *const *variable = c->env; variable && *variable; variable++)
-		entry_add(b, JAIL_VARIABLE, *variable, "");
-	return b->failed ? err_set(e, -EMSGSIZE, "the settings of %s are too long", name) : 0;
-}
 
 /* ---- The end ---- */
 
@@ -331,40 +190,18 @@ static int pipe_open(bool paced, int *ret_ours, int *ret_theirs)
 
 int tool_start(struct engine *engine, const struct tool_config *c, struct tool **ret, struct err *e)
 {
-	static const char *const names[] = {
-		[TOOL_RESTIC] = "restic", [TOOL_RSYNC] = "rsync", [TOOL_GIT] = "git"};
-	const char *name = names[c->program];
-	CLEANUP(secret_buf_done) struct buf settings = secret_buf_make(LIMIT_TOOL_SETTINGS);
-	CLEANUP(strs_done) struct strs argv = {0};
-	auto_close int input = -1, out = -1, their_out = -1, err = -1, their_err = -1;
-	int rc = settings_write(engine, c, name, &settings, e);
+	const struct tool_host host = {engine->shim_binary, engine->config.exec_root};
+	auto_close int out = -1, their_out = -1, err = -1, their_err = -1;
+	int rc = pipe_open(false, &err, &their_err);
 	struct tool *t;
 
-	if (rc < 0)
-		return rc;
-	strs_add(&argv, "shoal-shim");
-	strs_add(&argv, JAIL_TOOL_OPTION);
-	*LIST_ADD(&argv) = xasprintf("/libexec/%s", name);
-	for (const char *const *arg = c->args; *arg; arg++)
-		strs_add(&argv, *arg);
-	*LIST_ADD(&argv) = NULL;
-	input = spawn_input(settings.p, settings.len);
-	rc = input < 0 ? input : pipe_open(false, &err, &their_err);
 	if (rc == 0 && (c->output_buf || c->output_line))
 		rc = pipe_open(c->paced, &out, &their_out);
-	if (rc == 0)
-		rc = spawn_start(
-			&(struct spawn){
-				.argv = (const char *const *)argv.v,
-				.envp = (const char *[]){"LC_ALL=C", NULL},
-				.program_fd = &engine->shim_binary,
-				.stdio = {c->input, out < 0 ? c->output : their_out, their_err},
-				.extra = {input, c->input},
-				.n_extra = c->relay ? 2 : 1,
-				.flags = SPAWN_DIE_WITH_CALLER},
-			NULL);
 	if (rc < 0)
-		return err_code(e, rc, "cannot start %s", name);
+		return err_code(e, rc, "cannot start %s", tool_name(c->program));
+	rc = tool_spawn(&host, c, out < 0 ? c->output : their_out, their_err, NULL, e);
+	if (rc < 0)
+		return rc;
 	*ret = t = xmalloc(sizeof *t);
 	*t = (struct tool){.engine = engine,
 			   .config = *c,

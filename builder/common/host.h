@@ -5,6 +5,7 @@
 
 #include "base/cancel.h"
 #include "runtime/registry/pull/fetch.h"
+#include "runtime/tool/tool_spawn.h"
 
 /* See builder/run/process.h. */
 struct build_process;
@@ -15,6 +16,7 @@ struct build_host {
 	struct image_store *store;
 	struct registry *registry;
 	struct fetcher *fetcher;
+	struct tool_host tools;
 	const char *run_dir;      /* a private directory in the exec root, for sockets */
 	const char *host_gateway; /* the address of "host-gateway", or NULL */
 	/* The entitlements that no step may use, even if its client has granted them. */

@@ -1,7 +1,7 @@
 /*
  * A Unix socket that leads to one of the client's SSH agents.
  *
- * RUN --mount=type=ssh mounts it in the container, and git uses it on the host. Each connection is
+ * RUN --mount=type=ssh mounts it in the container, and git has it in its jail. Each connection is
  * relayed over the client's session, so the keys never leave the client.
  */
 #pragma once

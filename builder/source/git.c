@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/file.h"
 #include "base/fs/below.h"
@@ -16,6 +17,7 @@
 #include "builder/common/url.h"
 #include "builder/source/git_command.h"
 #include "model/value/git_remote.h"
+#include "runtime/container/jail/jail_tool.h"
 #include "runtime/container/root/path.h"
 
 #define WORK_TREE "repository"
@@ -61,7 +63,7 @@ static int ref_resolve(struct checkout *c, struct err *e)
 		c->commit = xstrdup(ref);
 		return 0;
 	}
-	rc = GIT_RUN(&c->git, "/", &list, e, "ls-remote", "--", c->url.remote, ref, peeled);
+	rc = GIT_RUN(&c->git, NULL, &list, e, "ls-remote", "--", c->url.remote, ref, peeled);
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(prefixes); i++) {
 		auto_free char *name = xasprintf("%s%s", prefixes[i], ref);
 		auto_free char *object = ref_find(buf_text(&list), name, "");
@@ -120,11 +122,14 @@ static int work_tree_create(struct checkout *c, const struct cache_dir *cache, s
 {
 	auto_free char *dir = xasprintf("%s/" WORK_TREE, cache->path);
 	auto_free char *modules = xasprintf("%s/.gitmodules", dir);
-	int rc = GIT_RUN(&c->git, cache->path, NULL, e, "init", "--quiet", "--template=",
-			 strlen(c->commit) == GIT_SHA1_DIGITS ? "--object-format=sha1"
-							      : "--object-format=sha256",
-			 WORK_TREE);
+	const uid_t uid = jail_tool_uid();
+	int rc;
 
+	if (mkdir(dir, 0755) < 0 || chmod(dir, 0755) < 0 || chown(dir, uid, uid) < 0)
+		return err_sys(e, "cannot create %s", dir);
+	rc = GIT_RUN(&c->git, dir, NULL, e, "init", "--quiet",
+		     strlen(c->commit) == GIT_SHA1_DIGITS ? "--object-format=sha1"
+							  : "--object-format=sha256");
 	if (rc == 0)
 		rc = GIT_RUN(&c->git, dir, NULL, e, "remote", "add", "--", "origin", c->url.remote);
 	if (rc == 0)
@@ -138,14 +143,20 @@ static int work_tree_create(struct checkout *c, const struct cache_dir *cache, s
 	return rc;
 }
 
-/* Removes every .git in the directory `name` and below it, since submodules have one too. */
-static int git_dirs_remove(int parent, const char *name, unsigned depth, struct cancel *cancel,
-			   struct err *e)
+/*
+ * git has written the files as the jail's user, but a build must see them as root's. This changes
+ * the owner of `name` and of everything below it. Unless the checkout keeps .git, it also removes
+ * each entry of that name, since submodules have one too.
+ */
+static int files_adopt(const struct checkout *c, int parent, const char *name, unsigned depth,
+		       struct err *e)
 {
 	auto_close int fd = open_below_mounts(parent, name, O_RDONLY | O_DIRECTORY);
 	auto_dir_names names = {0};
 	int rc = fd < 0 ? fd : dir_names_read(fd, LIMIT_SYNC_LIST, &names);
 
+	if (fchownat(parent, name, 0, 0, AT_SYMLINK_NOFOLLOW) < 0)
+		return err_sys(e, "cannot change the owner of %s", name);
 	if (rc == -ENOTDIR || rc == -ELOOP)
 		return 0;
 	if (rc < 0)
@@ -153,11 +164,11 @@ static int git_dirs_remove(int parent, const char *name, unsigned depth, struct 
 	if (depth > LIMIT_SYNC_DEPTH)
 		return err_set(e, -ENAMETOOLONG, "%s is more than %d directories deep", name,
 			       LIMIT_SYNC_DEPTH);
-	rc = cancel_check(cancel, e);
+	rc = cancel_check(c->git.job->cancel, e);
 	for (size_t i = 0; rc == 0 && i < names.n; i++)
-		rc = strcmp(names.v[i], ".git") == 0
+		rc = !c->url.keep_git_dir && strcmp(names.v[i], ".git") == 0
 			     ? dir_remove(fd, names.v[i], e)
-			     : git_dirs_remove(fd, names.v[i], depth + 1, cancel, e);
+			     : files_adopt(c, fd, names.v[i], depth + 1, e);
 	return rc;
 }
 
@@ -176,9 +187,7 @@ static int work_tree_publish(const struct checkout *c, struct source_tree *t, st
 	close(t->tree.root);
 	t->tree.root = TAKE_FD(root);
 	rc = dir_remove(t->dir->fd, WORK_TREE, e);
-	if (rc == 0 && !c->url.keep_git_dir)
-		rc = git_dirs_remove(t->tree.root, ".", 0, c->git.job->cancel, e);
-	return rc;
+	return rc < 0 ? rc : files_adopt(c, t->tree.root, ".", 0, e);
 }
 
 static int checkout_open(struct checkout *c, const char *shown, struct source_tree **ret,
@@ -246,8 +255,7 @@ static int checkout_latest(struct checkout *c, const char *checksum, const char 
 int git_fetch(const struct build_job *job, struct build_vertex *v, const char *url,
 	      const char *checksum, bool keep_git_dir, struct source_tree **ret, struct err *e)
 {
-	struct checkout c = {
-		.url.keep_git_dir = keep_git_dir, .git.agent_dir = -1, .git.known_hosts = -1};
+	struct checkout c = {.url.keep_git_dir = keep_git_dir};
 	auto_free char *shown = url_redact(url);
 	int rc = git_url_parse(url, &c.url, e);
 

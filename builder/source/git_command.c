@@ -1,8 +1,5 @@
 /*
- * Running the host's git. See git_command.h.
- *
- * git and its helpers run in the process group of a guard: a shell that waits for the end of a pipe
- * from the daemon, and then kills the group. So none of them outlives a daemon that is killed.
+ * Running git for a build. See git_command.h.
  */
 #include "builder/source/git_command.h"
 
@@ -12,50 +9,41 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "base/addr.h"
 #include "base/ca_store.h"
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
+#include "base/fs/below.h"
 #include "base/limits/build/run.h"
 #include "base/limits/build/source.h"
+#include "base/limits/swarm/git.h"
+#include "base/limits/swarm/tools.h"
+#include "base/nss/nss.h"
 #include "base/spawn.h"
 #include "base/str.h"
 #include "base/text/base64.h"
 #include "builder/source/link_local.h"
+#include "runtime/container/jail/jail_tool.h"
 #include "runtime/container/seccomp/seccomp_connect.h"
-#include "runtime/container/spec/defaults.h"
 #include "runtime/registry/policy/proxy.h"
 
 #define LINE_MAX_BYTES 4096
 #define DISK_CHECK_MS 50
 
-/*
- * The host's own keys are not used. A server's key must be in /etc/ssh/ssh_known_hosts, or in the
- * file whose path is appended to this command.
- */
-#define SSH_COMMAND                                                                            \
-	"ssh -F /dev/null -o BatchMode=yes -o IdentityFile=none -o StrictHostKeyChecking=yes " \
-	"-o CheckHostIP=no -o UpdateHostKeys=no -o LogLevel=ERROR -o UserKnownHostsFile="
+#define WORK_TREE "/tree" /* its path in the jail */
+#define HOST_KNOWN_HOSTS "/etc/ssh/ssh_known_hosts"
 #define SSH_HOST_KEY_REFUSED "Host key verification failed"
 #define KNOWN_HOSTS_SECRET "GIT_KNOWN_HOSTS"
 
-static const char *const fixed_env[] = {
-	"HOME=/dev/null",        "LC_ALL=C",
-	"GIT_CONFIG_NOSYSTEM=1", "GIT_ATTR_NOSYSTEM=1",
-	"GIT_TERMINAL_PROMPT=0", "GIT_ALLOW_PROTOCOL=http:https:git:ssh",
-	"GIT_SSH_VARIANT=ssh",
-};
+static const char git_config[] = "[core]\n"
+				 "logAllRefUpdates = false\n"
+				 "[advice]\n"
+				 "detachedHead = false\n"
+				 "[init]\n"
+				 "defaultBranch = master\n";
 
-static const char *const fixed_config[][2] = {
-	{"core.hooksPath", "/dev/null"},
-	{"core.logAllRefUpdates", "false"},
-	{"gc.auto", "0"},
-	{"maintenance.auto", "false"},
-	{"advice.detachedHead", "false"},
-	{"init.defaultBranch", "master"},
-};
-
-/* ---- The environment ---- */
+/* ---- What the jail gets ---- */
 
 /* Returns the secret NAME.HOST, or else NAME. Returns 0 if the client has neither. */
 static int secret_find(const struct build_job *job, const char *name, const char *host,
@@ -108,32 +96,6 @@ static int authorization_find(const struct build_job *job, const struct git_url 
 	return 0;
 }
 
-static void config_add(struct git_command *g, size_t index, const char *key, const char *value)
-{
-	*LIST_ADD(&g->env) = xasprintf("GIT_CONFIG_KEY_%zu=%s", index, key);
-	*LIST_ADD(&g->env) = xasprintf("GIT_CONFIG_VALUE_%zu=%s", index, value);
-}
-
-static int config_set(struct git_command *g, const struct git_url *url, struct err *e)
-{
-	static const char name[] = "Authorization: ";
-	auto_buf header = BUF_SECRET(16 * LINE_MAX_BYTES);
-	size_t n = 0;
-	int rc = buf_adds(&header, name);
-
-	for (; n < ARRAY_LEN(fixed_config); n++)
-		config_add(g, n, fixed_config[n][0], fixed_config[n][1]);
-	if (url->origin)
-		rc = authorization_find(g->job, url, &header, e);
-	if (rc == 0 && header.len > strlen(name)) {
-		auto_free char *key = xasprintf("http.%s.extraHeader", url->origin);
-
-		config_add(g, n++, key, header.p);
-	}
-	*LIST_ADD(&g->env) = xasprintf("GIT_CONFIG_COUNT=%zu", n);
-	return rc;
-}
-
 static void proxies_set(struct git_command *g, const struct git_url *url)
 {
 	struct registry_settings settings = {0};
@@ -151,35 +113,63 @@ static void proxies_set(struct git_command *g, const struct git_url *url)
 	table_done(&registry_settings_table, &settings);
 }
 
-/* The host's git knows the host's certificates, but not those that were chosen for the daemon. */
-static void authorities_set(struct git_command *g)
+/* Returns whether the file has a name that openssl-rehash(1) gives a certificate: "HASH.N". */
+static bool certificate_name_is_hash(const char *name)
 {
-	const char *file = getenv(CA_FILE_VARIABLE), *dirs = getenv(CA_DIR_VARIABLE);
-
-	if (str_is_set(file))
-		*LIST_ADD(&g->env) = xasprintf("GIT_SSL_CAINFO=%s", file);
-	if (str_is_set(dirs))
-		*LIST_ADD(&g->env) = xasprintf("GIT_SSL_CAPATH=%s", dirs);
+	return strspn(name, "0123456789abcdef") == 8 && name[8] == '.' && name[9] >= '0' &&
+	       name[9] <= '9';
 }
 
-/* A submodule may need the agent even if the repository itself does not. */
-static int agent_set(struct git_command *g, struct err *e)
+static void ca_dir_read(struct git_command *g, const char *path)
 {
-	int rc = ssh_socket_open(g->job, "default", geteuid(), getegid(), 0600, &g->agent, e);
+	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	auto_dir_names names = {0};
 
-	if (rc < 0)
-		return rc == -ENOENT ? 0 : rc;
-	/* The socket's own path may be too long for a socket address. */
-	g->agent_dir = open(g->job->host->run_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	if (g->agent_dir < 0)
-		return err_sys(e, "cannot open %s", g->job->host->run_dir);
-	*LIST_ADD(&g->env) = xasprintf("SSH_AUTH_SOCK=/proc/%d/fd/%d%s", (int)getpid(),
-				       g->agent_dir, strrchr(ssh_socket_path(g->agent), '/'));
-	return 0;
+	if (dir < 0 || dir_names_read(dir, LIMIT_SYNC_LIST, &names) < 0)
+		return;
+	for (size_t i = 0; i < names.n; i++) {
+		auto_buf text = BUF_INIT(g->authorities.max);
+
+		if (certificate_name_is_hash(names.v[i]) &&
+		    file_read_at(dir, names.v[i], &text) == 0 &&
+		    !strstr(buf_text(&g->authorities), buf_text(&text)))
+			(void)buf_addf(&g->authorities, "\n%s", buf_text(&text));
+	}
 }
 
-/* Sets the ssh command, with the client's known hosts in a memory file. */
-static int ssh_command_set(struct git_command *g, struct err *e)
+/*
+ * Collects the CA certificates that the daemon trusts in one bundle. Mounting them would not be
+ * enough, because their directories consist of links to other places, and only root may be able to
+ * read them. If they are too large for the jail's settings, git gets the host's bundle alone.
+ */
+static void authorities_collect(struct git_command *g)
+{
+	struct ca_store store;
+	auto_free char *dirs = NULL;
+
+	ca_store_find(&store);
+	if (store.file && file_read_at(AT_FDCWD, store.file, &g->authorities) < 0) {
+		buf_reset(&g->authorities);
+		return;
+	}
+	dirs = xstrdup(store.dirs);
+	for (char *rest = dirs; rest;)
+		ca_dir_read(g, strsep(&rest, ":"));
+	if (g->authorities.failed)
+		buf_reset(&g->authorities);
+}
+
+/* Opens the client's SSH agent. A submodule may need it even if the repository does not. */
+static int agent_open(struct git_command *g, struct err *e)
+{
+	const uid_t uid = jail_tool_uid();
+	int rc = ssh_socket_open(g->job, "default", uid, uid, 0600, &g->agent, e);
+
+	return rc == -ENOENT ? 0 : rc;
+}
+
+/* Reads the SSH host keys that the client knows. */
+static int known_hosts_read(struct git_command *g, struct err *e)
 {
 	const struct build_client *c = g->job->client;
 	struct bytes hosts = {0};
@@ -188,44 +178,40 @@ static int ssh_command_set(struct git_command *g, struct err *e)
 
 	if (rc < 0 && rc != -ENOENT)
 		return rc;
-	g->known_hosts = spawn_input(hosts.n ? (const char *)hosts.p : "", hosts.n);
+	rc = hosts.n ? buf_add(&g->known_hosts, hosts.p, hosts.n) : 0;
 	secret_free(hosts.p, hosts.n);
-	if (g->known_hosts < 0)
-		return err_code(e, g->known_hosts, "cannot store the known SSH hosts");
-	*LIST_ADD(&g->env) = xasprintf("GIT_SSH_COMMAND=" SSH_COMMAND "/proc/%d/fd/%d",
-				       (int)getpid(), g->known_hosts);
-	return 0;
+	return rc < 0 ? err_set(e, -EMSGSIZE, "the secret " KNOWN_HOSTS_SECRET " is too long") : 0;
 }
 
 int git_command_init(struct git_command *g, const struct build_job *job, struct build_vertex *v,
 		     const struct git_url *url, struct err *e)
 {
-	int rc;
+	auto_free char *git = spawn_find("git"), *ssh = spawn_find("ssh");
+	int rc = 0;
 
-	*g = (struct git_command){job,
-				  v,
-				  LIMIT_DOWNLOAD_STALL_S,
-				  spawn_find("git"),
-				  .agent_dir = -1,
-				  .known_hosts = -1,
-				  .disk = -1};
-	if (!g->program)
+	*g = (struct git_command){.job = job,
+				  .vertex = v,
+				  .stall_s = LIMIT_DOWNLOAD_STALL_S,
+				  .disk = -1,
+				  .url = url,
+				  .authorization = BUF_SECRET(16 * LINE_MAX_BYTES),
+				  .known_hosts = BUF_INIT(LIMIT_TOOL_SETTINGS),
+				  .authorities = BUF_INIT(LIMIT_TOOL_SETTINGS / 2),
+				  .hosts = BUF_INIT(LIMIT_GIT_HOSTS),
+				  .has_ssh = ssh};
+	if (!git)
 		return err_set(
 			e, -ENOSYS,
 			"git is not installed on the daemon's host; install the package git, "
 			"and openssh-client for SSH URLs");
-	strs_add(&g->env, container_defaults.path_env);
-	for (size_t i = 0; i < ARRAY_LEN(fixed_env); i++)
-		strs_add(&g->env, fixed_env[i]);
 	proxies_set(g, url);
-	authorities_set(g);
-	rc = config_set(g, url, e);
-	if (rc == 0)
-		rc = agent_set(g, e);
-	if (rc == 0)
-		rc = ssh_command_set(g, e);
 	*LIST_ADD(&g->env) = NULL;
-	return rc;
+	authorities_collect(g);
+	if (url->origin)
+		rc = authorization_find(job, url, &g->authorization, e);
+	if (rc == 0)
+		rc = agent_open(g, e);
+	return rc < 0 ? rc : known_hosts_read(g, e);
 }
 
 void git_command_done(struct git_command *g)
@@ -234,85 +220,95 @@ void git_command_done(struct git_command *g)
 		if (variable)
 			explicit_bzero(variable, strlen(variable));
 	strs_done(&g->env);
+	buf_done(&g->authorization);
+	buf_done(&g->known_hosts);
+	buf_done(&g->authorities);
+	buf_done(&g->hosts);
 	ssh_socket_close(g->agent);
-	fd_close_at(&g->agent_dir);
-	fd_close_at(&g->known_hosts);
-	free(g->program);
 }
 
 /* ---- One process ---- */
 
 struct process {
 	struct git_command *g;
-	pid_t pid, guard; /* the guard's ID is also that of the process group */
-	int guard_pipe;
+	pid_t pid;              /* of the jail's supervisor */
 	struct pollfd pipes[2]; /* its standard output and error */
 	struct buf *output;
 	struct buf line;
 	bool returned;      /* `line` has ended in a carriage return */
 	struct buf failure; /* the first line that reports one */
 	bool host_key_refused;
+	char *unresolved;   /* a host name that git has failed to resolve, or NULL */
 	int listener;       /* see seccomp_connect.h; -1 if its connections are not checked */
 	struct err refusal; /* of a connection */
 };
 
-static int guard_spawn(struct process *p)
+/* Starts git with `out` and `err` as its standard output and error. */
+static int process_spawn(struct process *p, const char *dir, const char *const *args, int out,
+			 int err, struct err *e)
 {
-	struct spawn s = {.argv = (const char *[]){"/bin/sh", "-c", "read _; kill -s KILL 0", NULL},
-			  .envp = (const char *[]){NULL},
-			  .stdio = {SPAWN_NULL, SPAWN_KEEP, SPAWN_KEEP},
-			  .flags = SPAWN_SET_GROUP};
-	int ends[2];
+	const struct git_command *g = p->g;
+	/* Without a user in the URL, ssh would send the name of the jail's user. */
+	const struct tool_git git = {.protocols = "http:https:git:ssh",
+				     .config = git_config,
+				     .ssh_config = "User root\n",
+				     .authorization =
+					     g->authorization.len ? g->authorization.p : NULL,
+				     .authorization_url = g->url->origin,
+				     .authorities = &g->authorities,
+				     .known_hosts = &g->known_hosts,
+				     .agent = g->agent ? ssh_socket_path(g->agent) : NULL};
+	const char *argv[16] = {"-C", dir ? WORK_TREE : "/"};
+	struct tool_mount mounts[2];
+	struct tool_config c = {.program = TOOL_GIT,
+				.git = &git,
+				.args = argv,
+				.env = (const char *const *)g->env.v,
+				.mounts = mounts,
+				.rights = TOOL_UNPRIVILEGED,
+				.input = -1,
+				.network = true,
+				.hosts = g->hosts.len ? g->hosts.p : NULL,
+				.also_dns = true,
+				.shell = strcmp(*args, "submodule") == 0,
+				.ssh = g->has_ssh};
 
-	if (pipe2(ends, O_CLOEXEC) < 0)
-		return -errno;
-	p->guard_pipe = ends[1];
-	s.stdio[STDIN_FILENO] = ends[0];
-	p->guard = spawn_start(&s, NULL);
-	close(ends[0]);
-	return MIN_OF(p->guard, 0);
+	for (size_t n = 2; *args && n < ARRAY_LEN(argv) - 1;)
+		argv[n++] = *args++;
+	if (dir)
+		mounts[c.n_mounts++] = (struct tool_mount){dir, WORK_TREE, .writable = true};
+	if (access(HOST_KNOWN_HOSTS, F_OK) == 0)
+		mounts[c.n_mounts++] =
+			(struct tool_mount){.source = HOST_KNOWN_HOSTS, .target = HOST_KNOWN_HOSTS};
+	p->pid = tool_spawn(&g->job->host->tools, &c, out, err,
+			    source_link_local_is_allowed(g->job) ? NULL : &p->listener, e);
+	/* The kernel allows one listener, and a container manager above the daemon may have it. */
+	if (p->pid == -EBUSY)
+		return err_set(e, -EBUSY,
+			       "cannot keep git from link-local addresses, because the daemon's "
+			       "system calls are already intercepted; build with --network=host");
+	return MIN_OF(p->pid, 0);
 }
 
-static int process_spawn(struct process *p, const char *dir, const char *const *args)
+static int process_start(struct process *p, const char *dir, const char *const *args, struct err *e)
 {
-	const char *argv[16] = {p->g->program};
 	auto_close int out = -1, err = -1;
-	struct spawn s;
 	int ends[2];
 
-	for (size_t n = 1; *args && n < ARRAY_LEN(argv) - 1;)
-		argv[n++] = *args++;
 	for (int i = 0; i < 2; i++) {
 		if (pipe2(ends, O_CLOEXEC) < 0)
-			return -errno;
+			return err_sys(e, "cannot start git");
 		p->pipes[i] = (struct pollfd){.fd = ends[0], .events = POLLIN};
 		*(i ? &err : &out) = ends[1];
 	}
-	s = (struct spawn){.argv = argv,
-			   .envp = (const char *const *)p->g->env.v,
-			   .dir = dir,
-			   .stdio = {SPAWN_NULL, out, err},
-			   .flags = SPAWN_SET_GROUP,
-			   .group = p->guard};
-	p->pid = source_link_local_is_allowed(p->g->job) ? spawn_start(&s, NULL)
-							 : seccomp_connect_spawn(&s, &p->listener);
-	return MIN_OF(p->pid, 0);
+	return process_spawn(p, dir, args, out, err, e);
 }
 
 static void process_kill(void *arg)
 {
 	const struct process *p = arg;
 
-	(void)kill(-p->guard, SIGKILL);
-}
-
-static void guard_stop(struct process *p)
-{
-	if (p->guard > 0) {
-		process_kill(p);
-		(void)spawn_wait(p->guard, SPAWN_NO_TIMEOUT);
-	}
-	fd_close_at(&p->guard_pipe);
+	(void)kill(p->pid, SIGTERM);
 }
 
 /* Leaves the same reserve of space and inodes as a RUN step does. */
@@ -330,6 +326,23 @@ static int disk_check(const struct git_command *g, struct err *e)
 	return 0;
 }
 
+/* Returns the name if the line reports that libcurl, ssh or git cannot resolve it, or else NULL. */
+static char *unresolved_name(const char *line)
+{
+	static const char *const signs[] = {"Could not resolve host: ", "Could not resolve proxy: ",
+					    "Could not resolve hostname ", "unable to look up "};
+
+	for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+		const char *name = strstr(line, signs[i]);
+
+		if (name) {
+			name += strlen(signs[i]);
+			return xstrndup(name, strcspn(name, ": \t"));
+		}
+	}
+	return NULL;
+}
+
 static void line_end(struct process *p)
 {
 	const char *text = buf_text(&p->line);
@@ -338,6 +351,8 @@ static void line_end(struct process *p)
 	if (!p->failure.len && (!strncmp(text, "fatal: ", 7) || !strncmp(text, "error: ", 7)))
 		(void)buf_adds(&p->failure, text + 7);
 	p->host_key_refused |= str_has_prefix(text, SSH_HOST_KEY_REFUSED);
+	if (!p->unresolved)
+		p->unresolved = unresolved_name(text);
 	progress_log(p->g->job->progress, p->g->vertex, BUILD_STDERR, line, strlen(line));
 	buf_reset(&p->line);
 }
@@ -397,14 +412,15 @@ static int process_wait(struct process *p, const char *command, struct err *e)
 {
 	struct cancel *cancel = p->g->job->cancel;
 	struct cancel_watch watch;
+	struct ca_store store;
 	int rc, status;
 
 	cancel_watch(cancel, &watch, process_kill, p);
 	rc = process_read(p, e);
 	if (rc < 0)
 		process_kill(p);
-	status = spawn_wait(p->pid, SPAWN_NO_TIMEOUT);
 	cancel_unwatch(&watch);
+	status = spawn_wait(p->pid, SPAWN_NO_TIMEOUT);
 	if (rc == 0)
 		rc = cancel_check(cancel, e);
 	if (rc < 0 || status == 0)
@@ -417,39 +433,73 @@ static int process_wait(struct process *p, const char *command, struct err *e)
 			"the server's SSH host key is unknown or has changed; verify it, add it to "
 			"~/.ssh/known_hosts, and build with --ssh default --secret "
 			"id=" KNOWN_HOSTS_SECRET ",src=$HOME/.ssh/known_hosts");
-	return err_set(e, -EREMOTEIO, "git %s failed: %s", command,
-		       p->failure.len ? p->failure.p : "see its output");
+	(void)err_set(e, -EREMOTEIO, "git %s failed: %s", command,
+		      p->failure.len ? p->failure.p : "see its output");
+	if (!strstr(buf_text(&p->failure), " cert"))
+		return -EREMOTEIO;
+	ca_store_find(&store);
+	return ca_store_explain(&store, -EREMOTEIO, e);
 }
 
-int git_command_run(struct git_command *g, const char *dir, const char *const *args,
-		    struct buf *ret, struct err *e)
+/* Runs git once. The caller frees `*ret_unresolved`; see struct process. */
+static int process_run(struct git_command *g, const char *dir, const char *const *args,
+		       struct buf *ret, char **ret_unresolved, struct err *e)
 {
 	struct process p = {.g = g,
-			    .guard_pipe = -1,
 			    .listener = -1,
 			    .pipes = {{.fd = -1}, {.fd = -1}},
 			    .output = ret,
 			    .line = BUF_INIT(LINE_MAX_BYTES),
 			    .failure = BUF_INIT(LINE_MAX_BYTES)};
-	int rc = guard_spawn(&p);
+	int rc = process_start(&p, dir, args, e);
 
 	if (rc == 0)
-		rc = process_spawn(&p, dir, args);
-	/* A container manager above the daemon may have the only listener that the kernel allows.
-	 */
-	if (rc == -EBUSY)
-		rc = err_set(e, rc,
-			     "cannot keep git from link-local addresses, because the daemon's "
-			     "system calls are already intercepted; build with --network=host");
-	else if (rc < 0)
-		rc = err_code(e, rc, "cannot execute %s", g->program);
-	else
 		rc = process_wait(&p, *args, e);
-	guard_stop(&p);
 	fd_close_at(&p.listener);
 	fd_close_at(&p.pipes[0].fd);
 	fd_close_at(&p.pipes[1].fd);
 	buf_done(&p.line);
 	buf_done(&p.failure);
+	free(*ret_unresolved);
+	*ret_unresolved = p.unresolved;
+	return rc;
+}
+
+/* Resolves the name for the next jails, and returns whether that has added an address. */
+static bool hosts_add(struct git_command *g, const char *name)
+{
+	auto_free char *end = xasprintf(" %s\n", name);
+	struct addrinfo *list = NULL;
+
+	if (strstr(buf_text(&g->hosts), end) ||
+	    nss_getaddrinfo(name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list) != 0)
+		return false;
+	if (!g->hosts.len && file_read_at(AT_FDCWD, "/etc/hosts", &g->hosts) < 0)
+		buf_reset(&g->hosts);
+	for (const struct addrinfo *a = list; a; a = a->ai_next) {
+		char text[NET_IP_TEXT];
+		struct net_ip ip = {0};
+
+		(void)net_ip_from_sockaddr(a->ai_addr, &ip, NULL);
+		(void)buf_addf(&g->hosts, "\n%s%s", net_ip_format(&ip, text), end);
+	}
+	freeaddrinfo(list);
+	return !g->hosts.failed;
+}
+
+/*
+ * The jail resolves names through /etc/hosts and DNS. The host may have further sources, such as
+ * mDNS, whose services the jail cannot reach. So if git fails on a name that the daemon can
+ * resolve, it runs again with that name in its hosts file.
+ */
+int git_command_run(struct git_command *g, const char *dir, const char *const *args,
+		    struct buf *ret, struct err *e)
+{
+	auto_free char *unresolved = NULL;
+	int rc;
+
+	do
+		rc = process_run(g, dir, args, ret, &unresolved, e);
+	while (rc == -EREMOTEIO && unresolved && hosts_add(g, unresolved));
 	return rc;
 }

@@ -1,9 +1,10 @@
 /*
- * Running the host's git on behalf of a build.
+ * Running git for a build.
  *
- * git gets nothing of the host's configuration, keys or environment. It runs no hooks, and can use
- * only the transports http, https, git and ssh, also for submodules. Credentials reach it through
- * its environment, so that they appear neither in its arguments nor in a repository.
+ * A build names any repository, and that repository names its submodules, so git handles untrusted
+ * input. Each command runs in a jail (runtime/tool/tool_spawn.h) that can write only to the work
+ * tree. This file collects what the jail needs from the build's client and the host, and reads
+ * git's output on the build's thread.
  */
 #pragma once
 
@@ -14,23 +15,26 @@ struct git_command {
 	const struct build_job *job;
 	struct build_vertex *vertex; /* receives the messages */
 	int stall_s;                 /* without any output, after which git is killed */
-	char *program;
-	struct strs env;
-	struct ssh_socket *agent;
-	int agent_dir;
-	int known_hosts; /* a memory file with the client's known SSH hosts */
 	int disk; /* borrowed; git is killed if this file system runs out of space. May be -1 */
+
+	const struct git_url *url;
+	struct strs env;
+	struct buf authorization, known_hosts, authorities;
+	struct buf hosts; /* names that the jail cannot resolve, as in /etc/hosts */
+	struct ssh_socket *agent;
+	bool has_ssh;
 };
 
-/* Finds git, and asks the client for credentials. Call git_command_done() in any case. */
+/* Asks the client for credentials. `url` is borrowed. Call git_command_done() in any case. */
 int git_command_init(struct git_command *g, const struct build_job *job, struct build_vertex *v,
 		     const struct git_url *url, struct err *e);
 void git_command_done(struct git_command *g);
 
 /*
- * Runs git in `dir` with NULL-terminated arguments. Appends its standard output to `ret` unless
- * that is NULL. Returns -EREMOTEIO and git's error message if it fails, -EKEYREJECTED if ssh has
- * refused the server's host key, or -EPERM if the server has a link-local address.
+ * Runs git with NULL-terminated arguments in the work tree `dir`, which jail_tool_uid() must own.
+ * `dir` may be NULL. Appends git's standard output to `ret` unless that is NULL. Returns -EREMOTEIO
+ * and git's error message if it fails, -EKEYREJECTED if ssh has refused the server's host key, or
+ * -EPERM if the server has a link-local address.
  */
 int git_command_run(struct git_command *g, const char *dir, const char *const *args,
 		    struct buf *ret, struct err *e);

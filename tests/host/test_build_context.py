@@ -600,6 +600,34 @@ def test_git_over_ssh_needs_a_known_host_key(daemon, tmp_path, client):
 
 
 @needs_git
+def test_git_runs_in_a_jail_and_its_files_become_roots(daemon, tmp_path, web):
+    secret = 'a "quoted" \\ value; # not a comment'
+    (write_tree(tmp_path / "private.git", {"d/f": "1"}) / "link").symlink_to("d/f")
+    commit(tmp_path / "private.git", {})
+    web.logins.append(secret)
+    seen = []
+
+    def look():
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                command_line = (process / "cmdline").read_bytes()
+                if b"git-remote-http\0" in command_line and web.url.encode() in command_line:
+                    seen.append((process.stat().st_uid, set(os.listdir(process / "root")),
+                                 command_line + (process / "environ").read_bytes()))
+
+    web.on_git = look
+    dockerfile = (f"FROM {IMAGE}\n"
+                  'RUN --mount=target=/r test -f /r/link && test -z "$(find /r ! -user 0 -o ! -group 0)"\n')
+    commit(tmp_path / "private.git", {"Dockerfile": dockerfile})
+    write_tree(tmp_path, {"header": secret})
+    build(daemon, f"{web.url}/private.git?keep-git-dir", "--secret", f"id=GIT_AUTH_HEADER,src={tmp_path}/header")
+    assert seen
+    for uid, root, visible in seen:
+        assert uid != 0 and b"quoted" not in visible
+        assert root <= {"dev", "etc", "home", "lib", "lib64", "libexec", "tree", "usr"}
+
+
+@needs_git
 def test_git_stops_when_the_client_leaves(daemon, tmp_path):
     with listen_in(f"/proc/{daemon.host.pid}/ns/net", "127.0.0.1", 0) as silent:
         silent.settimeout(60)

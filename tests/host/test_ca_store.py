@@ -86,6 +86,4 @@ def test_ssl_cert_dir_adds_directories(system):
     system.sh("mkdir /run/trusted; mv /run/ca.pem /run/trusted; openssl rehash /run/trusted")
     system.restart(SSL_CERT_DIR="/missing:/run/trusted")
     assert not errors(system)
-    system.write(OTHERS[0], loglib.certificate(system.root, "other")[0].read_text())  # git requires its bundle
-    system.restart(SSL_CERT_DIR="/run/trusted")
     assert system.git() is None

@@ -132,6 +132,11 @@ def test_names_resolve_through_dns_and_modules(system, distribution):
     assert "getent" in system.sh("cat /run/loaded")
 
 
+def test_git_in_its_jail_reaches_a_name_that_only_a_module_knows(system):
+    assert system.git(MODULE_NAME) is None
+    assert system.git("unknown.test")
+
+
 def test_dns_is_not_used_unless_the_host_lists_it(system):
     system.write("/etc/nsswitch.conf", nsswitch("files sss"))
     assert system.client(DNS_NAME) and system.client(MODULE_NAME) is None

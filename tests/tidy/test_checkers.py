@@ -13,6 +13,7 @@ import documents
 import floors
 import libraft
 import manual
+import mechanisms
 import messages
 import pytests
 import sizes
@@ -205,6 +206,15 @@ def test_only_the_spawn_helper_starts_programs(tmp_path):
     for call in "posix_spawnp", "uv_spawn", "vfork", "execl", "execvpe", "SYS_execveat":
         write(tmp_path, "cli/a.c", f"/* execve() */\nint x = db_exec(y) + {call}(y);\n")
         one(words.own_spawns(tmp_path), "cli/a.c:2", call)
+
+
+@pytest.mark.parametrize("owner, other, name", [
+    ("runtime/tool/tool_spawn.c", "builder/source/a.c", "seccomp_connect_spawn"),
+])
+def test_a_second_copy_of_a_mechanism_is_found(tmp_path, owner, other, name):
+    for path in owner, other, "tests/unit/a.c":
+        write(tmp_path, path, f"/* {name}() */\nint x = {name}(y);\n")
+    one(mechanisms.second_copies(tmp_path), f"{other}:2", name)
 
 
 def test_only_base_fs_creates_files_from_untrusted_names(tmp_path):

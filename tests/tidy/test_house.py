@@ -13,6 +13,7 @@ import floors
 import fuzz_rules
 import libraft
 import manual
+import mechanisms
 import messages
 import phases
 import pytests
@@ -29,7 +30,7 @@ CHECKERS = [
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
     words.unused_limits, words.retired_words,
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
-    messages.compared_messages,
+    messages.compared_messages, mechanisms.second_copies,
     phases.phase_assignments, phases.live_booleans,
     documents.astray, documents.same_names, manual.long_guide, manual.unreachable_pages,
     pytests.own_waits, pytests.imported_tests, pytests.files_without_tests, timing.wall_time_bounds,

@@ -52,6 +52,9 @@ foreach(program engine engine_bounds engine_compact restic runner scrape tools)
 		add_dependencies(unit_agent_test_${program} shoal-shim)
 	endif()
 endforeach()
+target_compile_definitions(unit_builder_source_test_peers PRIVATE
+	SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim")
+add_dependencies(unit_builder_source_test_peers shoal-shim)
 add_executable(tool-probe agent/tool_probe.c) # Sanitizers cannot start in a jail without /proc.
 target_compile_options(tool-probe PRIVATE -fno-sanitize=all)
 target_link_options(tool-probe PRIVATE -fno-sanitize=all)

@@ -148,7 +148,7 @@ static int tool_root(const struct buf *settings, struct err *e)
  * CAP_SYS_ADMIN permits, and sockets other than IP's. A Unix socket could reach the host's abstract
  * names, or a container that listens in its volume. Only a stream pair cannot connect elsewhere.
  */
-static int tool_calls(bool network, struct err *e)
+static int tool_calls(const struct jail_tool *t, struct err *e)
 {
 	const struct {
 		int call;
@@ -167,7 +167,8 @@ static int tool_calls(bool network, struct err *e)
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(denied); i++)
 		rc = seccomp_rule_add_array(filter, refuse, denied[i].call, 1, &denied[i].arg);
 	for (unsigned family = 0; rc == 0 && family <= AF_INET6; family++)
-		if (!network || (family != AF_INET && family != AF_INET6))
+		if (!(t->network && (family == AF_INET || family == AF_INET6)) &&
+		    !(t->unix_sockets && family == AF_UNIX))
 			rc = seccomp_rule_add(filter, refuse, SCMP_SYS(socket), 1,
 					      SCMP_A0(SCMP_CMP_EQ, family, 0));
 	if (rc == 0)
@@ -218,7 +219,7 @@ static int tool_execute(const struct buf *settings, char **arguments, struct err
 		return e->code;
 	if (!t->uid && (cap_sets_limit(&caps, e) < 0 || cap_sets_apply(&caps, e) < 0))
 		return e->code;
-	if (tool_calls(t->network, e) < 0 || jail_calls(&filter, e) < 0)
+	if (tool_calls(t, e) < 0 || jail_calls(&filter, e) < 0)
 		return e->code;
 	/* These come last, because compiling a filter writes to a file. */
 	if (tool_limit(RLIMIT_DATA, t->memory_bytes) < 0 ||

@@ -20,7 +20,8 @@ struct jail_tool {
 	uint64_t memory_bytes, file_bytes;
 	uint32_t uid; /* if it is not 0, the tool has no capabilities and no /tmp */
 	uint32_t stall_ms;
-	bool network, background, skip_pid; /* as in agent/tool/tool.h */
+	bool network, background, skip_pid; /* as in runtime/tool/tool_spawn.h */
+	bool unix_sockets;                  /* are allowed too, so that ssh reaches its agent */
 	char hostname[64];
 };
 

@@ -6,7 +6,9 @@
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -19,9 +21,13 @@ struct filtered_spawn {
 	const struct spawn *spawn;
 	int listener;
 	pid_t pid;
+	sem_t started; /* after it is posted, the thread no longer uses this struct */
 };
 
-/* Runs on a thread of its own, because a thread cannot remove its filter. */
+/*
+ * Runs on a thread of its own, because a thread cannot remove its filter. The thread stays until
+ * the program has exited, because SPAWN_DIE_WITH_CALLER ties the program to it.
+ */
 static void *filtered_spawn_run(void *arg)
 {
 	struct sock_filter code[] = {
@@ -32,11 +38,16 @@ static void *filtered_spawn_run(void *arg)
 	};
 	const struct sock_fprog program = {ARRAY_LEN(code), code};
 	struct filtered_spawn *f = arg;
+	auto_close int pidfd = -1;
 
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0)
 		f->listener = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER,
 					   SECCOMP_FILTER_FLAG_NEW_LISTENER, &program);
-	f->pid = f->listener < 0 ? -errno : spawn_start(f->spawn, NULL);
+	f->pid = f->listener < 0 ? -errno : spawn_start(f->spawn, &pidfd);
+	(void)sem_post(&f->started);
+	while (pidfd >= 0 && poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, -1) < 0 &&
+	       errno == EINTR)
+		;
 	return NULL;
 }
 
@@ -44,10 +55,15 @@ pid_t seccomp_connect_spawn(const struct spawn *s, int *ret_listener)
 {
 	struct filtered_spawn f = {.spawn = s, .listener = -1};
 	pthread_t thread;
-	int rc = pthread_create(&thread, NULL, filtered_spawn_run, &f);
+	int rc;
 
+	(void)sem_init(&f.started, 0, 0);
+	rc = pthread_create(&thread, NULL, filtered_spawn_run, &f);
 	if (rc == 0)
-		pthread_join(thread, NULL);
+		(void)pthread_detach(thread);
+	while (rc == 0 && sem_wait(&f.started) < 0)
+		;
+	(void)sem_destroy(&f.started);
 	*ret_listener = f.listener;
 	return rc == 0 ? f.pid : -rc;
 }

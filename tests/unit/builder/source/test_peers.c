@@ -3,6 +3,7 @@
  */
 #include "unit/test.h"
 
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "base/file.h"
 #include "base/limits/build/source.h"
 #include "builder/source/git_command.h"
 #include "runtime/registry/download.h"
@@ -111,7 +113,7 @@ static int teardown(void **state)
 {
 	progress_done(&progress);
 	registry_free(host.registry);
-	return rmdir(host.run_dir);
+	return dir_remove(AT_FDCWD, host.run_dir, &e);
 }
 
 static int agent_connect(const struct ssh_socket *s)
@@ -196,16 +198,19 @@ static void gives_up_a_stalled_download(void **state)
 
 static void gives_up_a_stalled_git(void **state)
 {
-	auto_close int server = -1;
+	auto_close int server = -1, shim = open(SHIM_PATH, O_RDONLY | O_CLOEXEC);
 	auto_free char *url = silent_server("git", &server);
+	const struct git_url parsed = {0};
 	struct git_command git;
-	int rc = git_command_init(&git, &job, progress_add(&progress, "git"), &(struct git_url){0},
-				  &e);
+	int rc;
 
+	skip_unless_privileged();
+	host.tools = (struct tool_host){shim, host.run_dir};
+	rc = git_command_init(&git, &job, progress_add(&progress, "git"), &parsed, &e);
 	assert_int_equal(git.stall_s, LIMIT_DOWNLOAD_STALL_S);
 	git.stall_s = 1;
 	if (rc == 0)
-		rc = GIT_RUN(&git, "/", NULL, &e, "ls-remote", url);
+		rc = GIT_RUN(&git, NULL, NULL, &e, "ls-remote", url);
 	git_command_done(&git);
 	if (rc == -ENOSYS)
 		skip_because("git is not installed");

@@ -1,0 +1,1 @@
+shoal_library(tool DEPS container base)
