@@ -336,8 +336,8 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	m->alive = alive;
 	m->tags_check = sharing_tags_check;
 	m->services = services_open(m);
-	if (config->webhook)
-		m->services->notifier = notifier_new(m, config->webhook, config->arg);
+	if (config->fetcher)
+		m->services->notifier = notifier_new(m, config->fetcher, config->arg);
 	m->services->issuer = issuer_new(m->replica, &m->config);
 	m->watch = (struct store_watch){
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
@@ -223,16 +223,6 @@ static int known_address(void *arg, const char *node, char ret[STREAM_ADDRESS_MA
 	return -ENOENT;
 }
 
-static void *webhook_post(void *arg, const struct bytes *url, const char *header, const char *json,
-			  long timeout_ms, webhook_posted done, void *done_arg)
-{
-	const struct swarm *s = arg;
-
-	return engine_post(s->config.engine, url, header, json, timeout_ms, done, done_arg);
-}
-
-static const struct webhook_transport webhook_transport = {webhook_post, engine_post_cancel};
-
 static void *fetcher_start(void *arg, const struct http_fetch *f, http_fetch_done done,
 			   void *done_arg)
 {
@@ -241,7 +231,7 @@ static void *fetcher_start(void *arg, const struct http_fetch *f, http_fetch_don
 	return engine_fetch(s->config.engine, f, done, done_arg);
 }
 
-static const struct http_fetcher fetcher = {fetcher_start, engine_post_cancel};
+static const struct http_fetcher fetcher = {fetcher_start, engine_query_cancel};
 
 static void *dns_updater_start(void *arg, const struct dns_change *c, dns_change_done done,
 			       void *done_arg)
@@ -251,7 +241,7 @@ static void *dns_updater_start(void *arg, const struct dns_change *c, dns_change
 	return engine_dns_change(s->config.engine, c, done, done_arg);
 }
 
-static const struct dns_updater dns_updater = {dns_updater_start, engine_post_cancel};
+static const struct dns_updater dns_updater = {dns_updater_start, engine_query_cancel};
 
 static void on_follow_poll(void *arg, const struct control_request *r, struct control_answer *ret)
 {
@@ -272,7 +262,6 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 						.heartbeat_ms = s->config.heartbeat_ms},
 				       .rollback_marks = s->rollback_marks,
 				       .external_ca = external_ca_transport(s),
-				       .webhook = &webhook_transport,
 				       .fetcher = &fetcher,
 				       .dns_updater = &dns_updater,
 				       .outdated = on_outdated,

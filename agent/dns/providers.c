@@ -53,8 +53,10 @@ json_t *provider_call(struct dns_client *c, const char *method, const char *path
 	auto_free char *url = xasprintf("%s%s", k->url, path + str_has_suffix(k->url, "/"));
 	auto_free char *user = cloudflare ? NULL : xasprintf("X-Api-User: %s", k->user);
 	CLEANUP(secret_buf_done) struct buf secret = secret_buf_make(2 * LIMIT_ACME_DNS_SECRET);
-	const struct fetch_extras extras = {method, {secret.p, user}};
 	const struct http_fetch f = {.url = url,
+				     .method = method,
+				     .header = secret.p,
+				     .public_header = user,
 				     .body = body,
 				     .type = (char *)"application/json",
 				     .timeout_ms = LIMIT_ACME_REQUEST_MS,
@@ -67,7 +69,7 @@ json_t *provider_call(struct dns_client *c, const char *method, const char *path
 	if (cancel_check(c->cancel, e) < 0)
 		return NULL;
 	c->requests++;
-	if (registry_fetch(c->registry, &f, &extras, c->cancel, &r, e) < 0) {
+	if (registry_fetch(c->registry, &f, c->cancel, &r, e) < 0) {
 		(void)err_wrap(e, "the request to the provider's API failed");
 		return NULL;
 	}

@@ -7,7 +7,6 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "base/http/http_fetch.h"
 #include "runtime/registry/pull/inspect.h"
 #include "runtime/registry/pull/pull.h"
 
@@ -50,34 +49,3 @@ typedef void (*engine_registry_cb)(void *arg, int status, const struct registry_
 void engine_registry_inspect(struct engine *engine, const char *ref,
 			     const struct registry_login *login, bool with_id,
 			     engine_registry_cb done, void *arg);
-
-/*
- * Posts JSON with one more header line, using the registries' proxies. `done` gets the HTTP status
- * or a negative errno. The arguments are copied. Returns a handle that is valid until `done`.
- */
-void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
-		  const char *json, long timeout_ms, engine_done done, void *arg);
-/* Implements `start` of struct http_fetcher. */
-void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
-		   void *arg);
-/* Implements `start` of struct dns_updater. */
-struct dns_change;
-void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
-			void *arg);
-/* Receives the digest, or NULL with `e` and the registry's Retry-After, which may be negative. */
-typedef void (*engine_tag_polled)(void *arg, const char *digest, int64_t wait_s,
-				  const struct err *e);
-/*
- * Sends a HEAD request for the tag, and copies its arguments. Calls `done` later, from the event
- * loop. Returns a handle that is valid until then.
- */
-void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
-		      engine_tag_polled done, void *arg);
-/*
- * Checks that a pull of `ref` would find an image for this host, and copies its arguments. Calls
- * `done` later, with the errors of a pull. Returns a handle that is valid until then.
- */
-void *engine_registry_probe(struct engine *engine, const char *ref, const struct bytes *auth,
-			    engine_done done, void *arg);
-/* Aborts a post, a fetch, a change, a poll or a probe, and suppresses its `done`. */
-void engine_post_cancel(void *handle);

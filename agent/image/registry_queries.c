@@ -1,12 +1,11 @@
 /*
- * Short remote requests: checking credentials, inspecting a remote image, the webhook, ACME and
- * DNS records.
+ * Short remote requests: checking credentials, inspecting a remote image, fetches and DNS records.
  *
- * Each runs on its own thread. See agent/engine/engine_pull.h and engine_dns.h.
+ * Each runs on its own thread. See agent/engine/engine_query.h and engine_pull.h.
  */
 #include "agent/dns/record.h"
 #include "agent/dns/sync.h"
-#include "agent/engine/engine_dns.h"
+#include "agent/engine/engine_query.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/job.h"
@@ -33,9 +32,8 @@ struct registry_query {
 	/* For a poll of the tag `ref`. */
 	engine_tag_polled polled;
 	struct registry_head head;
-	/* For a post, a change of a DNS record, or a probe of `ref`. */
-	engine_done posted;
-	struct json_post post;
+	/* For a change of a DNS record, or a probe of `ref`. */
+	engine_done ended;
 	struct dns_change change;
 	/* For the synchronization of a zone. */
 	dns_sync_done synced;
@@ -116,14 +114,32 @@ static void query_run(struct job *j)
 			   : registry_check_login(r, &q->login, &q->cancel, &q->identity, &j->err);
 }
 
+static char *secret_text_copy(const char *text)
+{
+	return text ? secret_copy(text, strlen(text) + 1) : NULL;
+}
+
+static void secret_text_free(char *text)
+{
+	if (text)
+		secret_free(text, strlen(text) + 1);
+}
+
 static void query_fetch_done(struct registry_query *q)
 {
-	free(q->fetch.url);
-	free(q->fetch.body);
-	free(q->fetch.type);
-	if (q->fetch.header)
-		secret_free(q->fetch.header, strlen(q->fetch.header) + 1);
-	free(q->fetch.roots);
+	struct http_fetch *f = &q->fetch;
+
+	if (f->secret_url)
+		secret_text_free(f->url);
+	else
+		free(f->url);
+	secret_text_free(f->header);
+	secret_text_free(f->client_key);
+	free(f->body);
+	free(f->type);
+	free(f->public_header);
+	free(f->roots);
+	free(f->client_chain);
 	registry_fetched_done(&q->response);
 }
 
@@ -145,8 +161,8 @@ static void query_done(struct job *j)
 		q->polled(q->arg, why ? NULL : q->head.digest, q->head.wait_s, why);
 	else if (q->logged_in)
 		q->logged_in(q->arg, j->status, q->identity, why);
-	else if (q->posted)
-		q->posted(q->arg, j->status, why);
+	else if (q->ended)
+		q->ended(q->arg, j->status, why);
 	else if (q->fetched)
 		q->fetched(q->arg, j->status, &q->response, why);
 	else if (q->synced)
@@ -154,10 +170,6 @@ static void query_done(struct job *j)
 	query_fetch_done(q);
 	table_done(&dns_sync_table, &q->sync);
 	table_done(&dns_sync_result_table, &q->sync_result);
-	if (q->post.url)
-		secret_free(q->post.url, strlen(q->post.url) + 1);
-	free(q->post.header);
-	free(q->post.json);
 	secret_free(q->change.credentials.p, q->change.credentials.n);
 	free(q->change.host);
 	free(q->change.value);
@@ -247,31 +259,9 @@ void *engine_registry_probe(struct engine *engine, const char *ref, const struct
 	struct registry_query *q = query_new(engine, NULL, arg);
 
 	engine_login_read(auth, &q->login);
-	q->posted = done;
+	q->ended = done;
 	q->ref = xstrdup(ref);
 	q->job.run = query_probe_run;
-	engine_job_start(engine, &q->job, JOB_THREAD);
-	return q;
-}
-
-static void post_run(struct job *j)
-{
-	struct registry_query *q = container_of(j, struct registry_query, job);
-
-	j->status = registry_post(q->pulls->registry, &q->post, &q->cancel, &j->err);
-}
-
-void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
-		  const char *json, long timeout_ms, engine_done done, void *arg)
-{
-	struct registry_query *q = query_new(engine, NULL, arg);
-
-	q->posted = done;
-	q->post = (struct json_post){secret_new(url->n + 1), xstrdup(header), xstrdup(json),
-				     timeout_ms};
-	memcpy(q->post.url, url->p, url->n);
-	q->post.url[url->n] = '\0';
-	q->job.run = post_run;
 	engine_job_start(engine, &q->job, JOB_THREAD);
 	return q;
 }
@@ -280,9 +270,8 @@ static void query_fetch_run(struct job *j)
 {
 	struct registry_query *q = container_of(j, struct registry_query, job);
 
-	j->status = registry_fetch(q->pulls->registry, &q->fetch,
-				   &(struct fetch_extras){.headers = {q->fetch.header}}, &q->cancel,
-				   &q->response, &j->err);
+	j->status =
+		registry_fetch(q->pulls->registry, &q->fetch, &q->cancel, &q->response, &j->err);
 }
 
 void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
@@ -292,10 +281,13 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 
 	q->fetched = done;
 	q->fetch = *f;
-	q->fetch.url = xstrdup(f->url);
+	q->fetch.url = f->secret_url ? secret_text_copy(f->url) : xstrdup(f->url);
 	q->fetch.body = xstrdup(f->body);
 	q->fetch.type = xstrdup(f->type);
-	q->fetch.header = f->header ? secret_copy(f->header, strlen(f->header) + 1) : NULL;
+	q->fetch.header = secret_text_copy(f->header);
+	q->fetch.public_header = xstrdup(f->public_header);
+	q->fetch.client_chain = xstrdup(f->client_chain);
+	q->fetch.client_key = secret_text_copy(f->client_key);
 	q->fetch.roots = xstrdup(f->roots);
 	q->job.run = query_fetch_run;
 	engine_job_start(engine, &q->job, JOB_THREAD);
@@ -315,7 +307,7 @@ void *engine_dns_change(struct engine *engine, const struct dns_change *c, engin
 	struct registry_query *q = query_new(engine, NULL, arg);
 	const struct bytes *key = &c->credentials;
 
-	q->posted = done;
+	q->ended = done;
 	q->change = (struct dns_change){{key->n ? secret_copy(key->p, key->n) : NULL, key->n},
 					xstrdup(c->host),
 					xstrdup(c->value),
@@ -325,13 +317,14 @@ void *engine_dns_change(struct engine *engine, const struct dns_change *c, engin
 	return q;
 }
 
-void engine_post_cancel(void *handle)
+void engine_query_cancel(void *handle)
 {
 	struct registry_query *q = handle;
 
-	q->posted = NULL;
+	q->ended = NULL;
 	q->fetched = NULL;
 	q->polled = NULL;
+	q->synced = NULL;
 	cancel_signal(&q->cancel);
 }
 
@@ -353,12 +346,4 @@ void *engine_dns_sync(struct engine *engine, const struct dns_sync *s, dns_sync_
 	q->job.run = query_sync_run;
 	engine_job_start(engine, &q->job, JOB_THREAD);
 	return q;
-}
-
-void engine_dns_sync_cancel(void *handle)
-{
-	struct registry_query *q = handle;
-
-	q->synced = NULL;
-	cancel_signal(&q->cancel);
 }

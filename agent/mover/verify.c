@@ -13,6 +13,7 @@
 
 #include "agent/engine/engine_attach.h"
 #include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "agent/mover/backup.h"
 #include "agent/mover/backup_command.h"
 #include "agent/mover/files/copy.h"
@@ -217,7 +218,7 @@ static void verify_fail(struct verify *v, const struct err *e)
 	if (!v->err.code)
 		v->err = *e;
 	if (v->query) {
-		engine_post_cancel(TAKE_PTR(v->query));
+		engine_query_cancel(TAKE_PTR(v->query));
 		v->pending = false;
 	}
 	if (v->getting)

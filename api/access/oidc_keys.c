@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "base/clock.h"
 #include "base/limits/swarm/oidc.h"
 #include "base/log.h"
@@ -118,7 +118,7 @@ bool oidc_keys_fetch(struct oidc_keys *k)
 void oidc_keys_done(struct oidc_keys *k)
 {
 	if (k->fetch)
-		engine_post_cancel(k->fetch);
+		engine_query_cancel(k->fetch);
 	json_decref(k->set);
 	object_unref(&k->rule->o);
 }

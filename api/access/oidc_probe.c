@@ -3,7 +3,7 @@
  */
 #include "api/access/oidc_probe.h"
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "api/access/oidc_keys.h"
 #include "base/limits/swarm/oidc.h"
 #include "base/mem.h"
@@ -138,7 +138,7 @@ void oidc_probe_start(struct oidc_probe *p, const struct oidc_rule_spec *rule)
 void oidc_probe_done(struct oidc_probe *p)
 {
 	if (p->fetch)
-		engine_post_cancel(TAKE_PTR(p->fetch));
+		engine_query_cancel(TAKE_PTR(p->fetch));
 	json_decref(TAKE_PTR(p->discovery));
 	table_done(&oidc_rule_spec_table, &p->rule);
 	strs_done(&p->warnings);

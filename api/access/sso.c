@@ -8,7 +8,7 @@
 
 #include <utlist.h>
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "api/access/oidc.h"
 #include "api/access/oidc_keys.h"
 #include "api/error.h"
@@ -116,7 +116,7 @@ static void sign_in_free(void *state)
 
 	DL_DELETE(s->auth->sign_ins, s);
 	if (s->fetch)
-		engine_post_cancel(s->fetch);
+		engine_query_cancel(s->fetch);
 	jwt_done(&s->id_token);
 	json_decref(s->tokens);
 	json_decref(s->discovery);

@@ -4,7 +4,7 @@
  * The manager that receives the request reads the zones itself, one after another. A hand-over only
  * writes markers and then notifies the leader, so that only the leader chooses addresses.
  */
-#include "agent/engine/engine_dns.h"
+#include "agent/engine/engine_query.h"
 #include "api/cluster/proxy.h"
 #include "api/error.h"
 #include "base/mem.h"
@@ -317,7 +317,7 @@ static void job_gone(struct api_req *r)
 		api_pending_cancel(r);
 		return;
 	}
-	engine_dns_sync_cancel(TAKE_PTR(j->running));
+	engine_query_cancel(TAKE_PTR(j->running));
 	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 

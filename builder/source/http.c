@@ -93,7 +93,7 @@ static int draft_decode(struct fetch *f, struct err *e)
 }
 
 /* Replaces the cache's copy with the draft. */
-static int draft_publish(struct fetch *f, const struct download_result *result, struct err *e)
+static int draft_publish(struct fetch *f, const struct http_fetched *result, struct err *e)
 {
 	const struct timespec times[] = {{result->modified_s, 0}, {result->modified_s, 0}};
 	int dir = f->tree->dir->fd, rc;
@@ -143,20 +143,26 @@ static int authorization_find(const struct build_job *job, const char *url, stru
 
 static int fetch_request(struct fetch *f, const char *url, const char *etag, struct err *e)
 {
-	struct download d = {url, etag, LIMIT_DOWNLOAD_STALL_S, on_body, f, NULL, NULL};
+	auto_free char *condition = etag ? xasprintf("If-None-Match: %s", etag) : NULL;
+	struct http_fetch d = {.url = (char *)(uintptr_t)url,
+			       .public_header = condition,
+			       .redirects = LIMIT_DOWNLOAD_REDIRECTS,
+			       .stall_s = LIMIT_DOWNLOAD_STALL_S,
+			       .take = on_body,
+			       .arg = f};
 	auto_buf authorization = BUF_SECRET(AUTHORIZATION_MAX);
 	auto_digest *hash = digest_new();
-	struct download_result result = {0};
+	CLEANUP(registry_fetched_done) struct http_fetched result = {0};
 	int rc = authorization_find(f->job, url, &authorization, e);
 
 	if (rc == 0)
 		rc = draft_create(f, e);
 	if (rc < 0)
 		return rc;
-	d.authorization = authorization.len ? authorization.p : NULL;
+	d.header = authorization.len ? authorization.p : NULL;
 	d.peer_check = source_link_local_is_allowed(f->job) ? NULL : source_peer_check;
 	f->hash = hash;
-	rc = registry_download(f->job->host->registry, &d, f->job->cancel, &result, e);
+	rc = registry_fetch(f->job->host->registry, &d, f->job->cancel, &result, e);
 	f->status.completed = true;
 	if (f->status.current)
 		progress_status(f->job->progress, f->vertex, &f->status);
@@ -168,7 +174,6 @@ static int fetch_request(struct fetch *f, const char *url, const char *etag, str
 		rc = err_set(e, -EINVAL, "invalid response status %d", result.status);
 	fd_close_at(&f->fd);
 	(void)unlinkat(f->tree->dir->fd, DRAFT_FILE, 0);
-	free(result.etag);
 	return rc;
 }
 

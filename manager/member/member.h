@@ -60,10 +60,9 @@ struct manager_config {
 	struct raft_node_options raft;
 	struct rollback_marks
 		*rollback_marks; /* Must outlive the manager. NULL disables rollback detection. */
-	struct ca_transport external_ca;         /* may be zero */
-	const struct webhook_transport *webhook; /* gets `arg`; NULL disables deliveries */
-	const struct http_fetcher *fetcher;      /* gets `arg`; NULL disables ACME */
-	const struct dns_updater *dns_updater;   /* gets `arg`; must be set with `fetcher` */
+	struct ca_transport external_ca;       /* may be zero */
+	const struct http_fetcher *fetcher;    /* gets `arg`; NULL disables ACME and the webhook */
+	const struct dns_updater *dns_updater; /* gets `arg`; must be set with `fetcher` */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
+#include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/problems.h"
 #include "base/limits/swarm/raft.h"
 #include "base/log.h"
@@ -20,11 +21,12 @@
 #include "manager/session/usage.h"
 
 #define PERIOD_MS ((uint64_t)timer_ms(TIMER_WEBHOOK, LIMIT_WEBHOOK_PERIOD_MS))
+#define TIMEOUT_MS ((long)(LIMIT_WEBHOOK_TIMEOUT * PERIOD_MS))
 #define USAGE_PERIODS 3 /* until a new leader has the reports of all nodes */
 
 struct notifier {
 	struct manager *manager;
-	const struct webhook_transport *transport;
+	const struct http_fetcher *fetcher;
 	void *arg;
 	struct store_watch watch;
 	struct world_timer timer;
@@ -71,17 +73,27 @@ static void result_store(struct notifier *n, const char *error)
 	table_done(&webhook_table, &result);
 }
 
-static void message_posted(void *arg, int status, const struct err *e)
+/* Returns why the delivery has failed, or NULL if it has succeeded. The caller frees it. */
+static char *delivery_error(int rc, int status, const struct err *e)
+{
+	if (rc == -ETIMEDOUT)
+		return xasprintf("the receiver did not respond within %ld ms", TIMEOUT_MS);
+	if (rc == -EMSGSIZE || (rc == 0 && status < 200))
+		return xstrdup("the receiver's response has no final status");
+	if (rc < 0)
+		return xasprintf("the request failed: %s", err_text(e));
+	if (status / 100 == 2)
+		return NULL;
+	return xasprintf("the receiver responded with status %d%s", status,
+			 status / 100 == 3 ? ", and redirects are not followed" : "");
+}
+
+static void message_posted(void *arg, int rc, const struct http_fetched *r, const struct err *e)
 {
 	struct notifier *n = arg;
-	auto_free char *error = NULL;
+	auto_free char *error = delivery_error(rc, r->status, e);
 
 	n->post = NULL;
-	if (status < 0)
-		error = xstrdup(err_text(e));
-	else if (status / 100 != 2)
-		error = xasprintf("the receiver responded with status %d%s", status,
-				  status / 100 == 3 ? ", and redirects are not followed" : "");
 	n->unproven = error != NULL;
 	if (!error)
 		digest_delivered(n->posted);
@@ -110,14 +122,23 @@ static char *signature_header(const struct bytes *key, int64_t time_s, const cha
 static void message_send(struct notifier *n, const struct webhook *w, struct digest *d)
 {
 	auto_buf body = BUF_INIT(LIMIT_ENTRY);
+	CLEANUP(secret_buf_done) struct buf url = secret_buf_make(w->url.n);
 	auto_free char *header = NULL;
 
+	(void)buf_add(&url, w->url.p, w->url.n);
 	digest_write(d, store_cluster(manager_store(n->manager))->o.id, &body);
 	header = signature_header(&w->key, world_wall_ns(manager_world(n->manager)) / NS_PER_SEC,
 				  buf_text(&body));
 	n->posted = d;
-	n->post = n->transport->post(n->arg, &w->url, header, buf_text(&body),
-				     (long)(LIMIT_WEBHOOK_TIMEOUT * PERIOD_MS), message_posted, n);
+	n->post = n->fetcher->start(n->arg,
+				    &(struct http_fetch){.url = url.p,
+							 .secret_url = true,
+							 .body = body.p,
+							 .type = (char *)"application/json",
+							 .header = header,
+							 .timeout_ms = TIMEOUT_MS,
+							 .status_only = true},
+				    message_posted, n);
 }
 
 /* A message about the webhook's own failure could only arrive once that is over. */
@@ -175,7 +196,7 @@ static void notifier_stop(struct notifier *n)
 {
 	world_timer_stop(manager_world(n->manager), &n->timer);
 	if (n->post)
-		n->transport->cancel(TAKE_PTR(n->post));
+		n->fetcher->cancel(TAKE_PTR(n->post));
 	manager_cancel(TAKE_PTR(n->call));
 	problem_scan_free(TAKE_PTR(n->scan));
 	digest_done(&n->quorum);
@@ -201,12 +222,12 @@ static void notifier_on_applied(void *arg, uint64_t version, bool swapped)
 	notifier_wait(n, 0);
 }
 
-struct notifier *notifier_new(struct manager *m, const struct webhook_transport *t, void *arg)
+struct notifier *notifier_new(struct manager *m, const struct http_fetcher *fetcher, void *arg)
 {
 	struct notifier *n = xcalloc(1, sizeof *n);
 
 	n->manager = m;
-	n->transport = t;
+	n->fetcher = fetcher;
 	n->arg = arg;
 	n->timer.fire = notifier_fire;
 	n->watch = (struct store_watch){.applied = notifier_on_applied, .arg = n};

@@ -6,25 +6,12 @@
  */
 #pragma once
 
-#include "base/table/table.h"
+#include "base/http/http_fetch.h"
 
 struct manager;
 struct notifier;
 
-/* Receives the HTTP status, or a negative errno and a message that does not contain the URL. */
-typedef void (*webhook_posted)(void *arg, int status, const struct err *e);
-
-struct webhook_transport {
-	/*
-	 * Posts JSON with one more header line, and copies its arguments. Calls `done` later, from
-	 * the event loop. Returns a handle that is valid until then.
-	 */
-	void *(*post)(void *arg, const struct bytes *url, const char *header, const char *json,
-		      long timeout_ms, webhook_posted done, void *done_arg);
-	/* Aborts a request and suppresses its `done`. */
-	void (*cancel)(void *handle);
-};
-
-struct notifier *notifier_new(struct manager *m, const struct webhook_transport *t, void *arg);
+/* `arg` is for the fetcher. */
+struct notifier *notifier_new(struct manager *m, const struct http_fetcher *fetcher, void *arg);
 /* Accepts NULL. */
 void notifier_free(struct notifier *n);

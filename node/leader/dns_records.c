@@ -9,7 +9,7 @@
 
 #include <utlist.h>
 
-#include "agent/engine/engine_dns.h"
+#include "agent/engine/engine_query.h"
 #include "base/limits/swarm/dns_duty.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -97,7 +97,7 @@ static void strs_append(struct strs *to, const struct strs *from)
 static void lag_cancel(struct lag *lag)
 {
 	if (lag->check)
-		engine_dns_sync_cancel(TAKE_PTR(lag->check));
+		engine_query_cancel(TAKE_PTR(lag->check));
 }
 
 /* Starts the checks anew for the result of a synchronization. */
@@ -329,7 +329,7 @@ static void zone_free(struct zone *z)
 	manager_cancel(z->call);
 	manager_cancel(z->barrier);
 	if (z->sync)
-		engine_dns_sync_cancel(z->sync);
+		engine_query_cancel(z->sync);
 	lag_cancel(&z->lag);
 	strs_done(&z->lag.names);
 	dns_ledger_done(&z->ledger);

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/limits/swarm/image_follow.h"
@@ -100,7 +100,7 @@ static void tag_poll_leave(struct tag_poll *p, const char *service)
 	if (p->services.head)
 		return;
 	if (p->query) {
-		engine_post_cancel(p->query);
+		engine_query_cancel(p->query);
 		f->queries--;
 	}
 	idset_drop(&f->polls, p->entry);

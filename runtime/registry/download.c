@@ -1,5 +1,5 @@
 /*
- * Downloading a URL with libcurl. See download.h.
+ * Performs a fetch with libcurl. See download.h.
  *
  * Redirects are followed here, because the proxy depends on the URL.
  */
@@ -12,23 +12,26 @@
 #include <curl/curl.h>
 
 #include "base/libcurl.h"
-#include "base/limits/build/source.h"
 #include "runtime/registry/policy/proxy.h"
 #include "runtime/registry/http/transport.h"
 
 #define CONNECT_S 30L
 #define RECEIVE (256L << 10)   /* size of libcurl's receive buffer */
-#define DISCARD_MAX (1u << 20) /* bytes of the body of a redirect or an error */
+#define DISCARD_MAX (1u << 20) /* bytes of headers, and of a body that nobody takes */
 
 struct transfer {
-	struct ca_store store;
-	const struct download *d;
+	const struct http_fetch *f;
+	struct http_fetched *result;
 	struct cancel *cancel;
-	CURL *easy;
-	struct curl_slist condition, authorization; /* the request's headers */
-	size_t discarded;
-	int rc; /* the error from `take` */
 	struct err *e;
+	struct ca_store store;
+	CURL *easy;
+	struct curl_slist headers[4];
+	char *type_header;
+	/* The rest starts anew after a redirect. */
+	size_t header_bytes, discarded;
+	bool has_enough;    /* a callback has ended the transfer, but not for an error */
+	int rc;             /* the error with which a callback has ended it */
 	struct err refusal; /* from `peer_check` */
 	char why[CURL_ERROR_SIZE];
 };
@@ -41,19 +44,40 @@ static int status_of(const struct transfer *t)
 	return (int)status;
 }
 
+/* ---- libcurl's callbacks, which end the transfer by returning less than they got ---- */
+
+/* libcurl keeps all headers in memory, and before 8.3 without a limit. */
+static size_t on_header(char *p, size_t size, size_t n, void *arg)
+{
+	struct transfer *t = arg;
+
+	t->header_bytes += size * n;
+	t->has_enough = t->f->status_only && status_of(t) >= 200;
+	if (!t->has_enough && t->header_bytes > DISCARD_MAX)
+		t->rc = err_set(t->e, -EMSGSIZE, "the response's headers are larger than %u bytes",
+				DISCARD_MAX);
+	return t->has_enough || t->rc < 0 ? 0 : size * n;
+}
+
 static size_t on_body(char *p, size_t size, size_t n, void *arg)
 {
 	struct transfer *t = arg;
+	const struct http_fetch *f = t->f;
 	curl_off_t total = -1;
 
 	n *= size;
-	if (status_of(t) >= 300) {
+	if (!f->take) {
+		if (buf_add(&t->result->body, p, n) < 0)
+			t->rc = err_set(t->e, -EMSGSIZE, "the response is larger than %zu bytes",
+					f->max);
+	} else if (status_of(t) >= 300) {
 		t->discarded += n;
-		return t->discarded > DISCARD_MAX ? 0 : n;
+		t->has_enough = t->discarded > DISCARD_MAX;
+	} else {
+		(void)curl_easy_getinfo(t->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &total);
+		t->rc = f->take(f->arg, p, n, MAX_OF(total, 0), t->e);
 	}
-	(void)curl_easy_getinfo(t->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &total);
-	t->rc = t->d->take(t->d->arg, p, n, MAX_OF(total, 0), t->e);
-	return t->rc < 0 ? 0 : n;
+	return t->has_enough || t->rc < 0 ? 0 : n;
 }
 
 static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
@@ -63,250 +87,164 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
 	return cancel_check(t->cancel, NULL) < 0;
 }
 
+/* Checks and records the address, which libcurl reports only after it has connected. */
 static curl_socket_t on_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
 {
 	struct transfer *t = arg;
+	char **first = &t->result->address, text[NI_MAXHOST];
 
-	if (t->d->peer_check && t->d->peer_check(&to->addr, &t->refusal) < 0)
+	if (t->f->peer_check && t->f->peer_check(&to->addr, &t->refusal) < 0)
 		return CURL_SOCKET_BAD;
+	if (getnameinfo(&to->addr, to->addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0 &&
+	    (!*first || strcmp(text, *first) < 0))
+		str_set(first, text);
 	return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
+/* ---- The request ---- */
+
 static void options_set(struct transfer *t)
 {
+	const struct http_fetch *f = t->f;
 	CURL *c = t->easy;
 
-	ca_store_find(&t->store);
-	transport_options_set(c, &t->store);
-	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
+	(void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, f->client_key ? "https" : "http,https");
 	(void)curl_easy_setopt(c, CURLOPT_NOPROXY, "");
+	(void)curl_easy_setopt(c, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_USERAGENT, "shoal/" SHOAL_VERSION);
 	(void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L);
+	(void)curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a hung resolver */
 	(void)curl_easy_setopt(c, CURLOPT_FILETIME, 1L);
 	(void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, t->why);
 	(void)curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
+	(void)curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, f->timeout_ms);
 	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 1L);
-	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, t->d->stall_s);
+	(void)curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, f->stall_s);
 	(void)curl_easy_setopt(c, CURLOPT_BUFFERSIZE, RECEIVE);
+	(void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
+	(void)curl_easy_setopt(c, CURLOPT_HEADERDATA, t);
 	(void)curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
 	(void)curl_easy_setopt(c, CURLOPT_WRITEDATA, t);
+	(void)curl_easy_setopt(c, CURLOPT_OPENSOCKETFUNCTION, on_socket);
+	(void)curl_easy_setopt(c, CURLOPT_OPENSOCKETDATA, t);
 	(void)curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
 	(void)curl_easy_setopt(c, CURLOPT_XFERINFODATA, t);
 	(void)curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
+	(void)curl_easy_setopt(c, CURLOPT_NOBODY, (long)f->head);
+	if (f->body)
+		(void)curl_easy_setopt(c, CURLOPT_POSTFIELDS, f->body);
+	(void)curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, f->method);
 }
 
-static void headers_set(struct transfer *t, const struct origin *target)
+static bool blob_set(CURL *c, CURLoption option, char *pem)
 {
-	struct curl_slist *headers = t->condition.data ? &t->condition : NULL;
-	struct origin first;
+	struct curl_blob blob = {pem, strlen(pem), CURL_BLOB_NOCOPY};
 
-	if (t->d->authorization && origin_parse(t->d->url, &first) == 0 &&
-	    strcmp(first.host, target->host) == 0 && (target->tls || !first.tls)) {
-		t->authorization = (struct curl_slist){(char *)t->d->authorization, headers};
-		headers = &t->authorization;
+	return curl_easy_setopt(c, option, &blob) == CURLE_OK;
+}
+
+static int tls_set(struct transfer *t)
+{
+	const struct http_fetch *f = t->f;
+	CURL *c = t->easy;
+	bool ok = true;
+
+	ca_store_find(&t->store);
+	transport_options_set(c, &t->store);
+	if (f->roots) {
+		(void)curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
+		(void)curl_easy_setopt(c, CURLOPT_CAPATH, NULL);
+		ok = blob_set(c, CURLOPT_CAINFO_BLOB, f->roots);
 	}
-	(void)curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, headers);
+	if (ok && f->client_key) {
+		(void)curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+		ok = blob_set(c, CURLOPT_SSLCERT_BLOB, f->client_chain) &&
+		     blob_set(c, CURLOPT_SSLKEY_BLOB, f->client_key);
+	}
+	return ok ? 0 : err_set(t->e, -ENOTSUP, "libcurl cannot use certificates from memory");
 }
 
-static int perform(struct transfer *t, const char *url, const struct registry_proxies *proxies)
+/* Returns whether the credential for the fetch's own URL may go to `url` after a redirect. */
+static bool credential_follows(const struct http_fetch *f, const char *url)
 {
-	struct origin origin;
-	auto_free char *proxy =
-		origin_parse(url, &origin) == 0 ? proxy_for(proxies, &origin) : NULL;
-	CURLcode rc;
-	int code;
+	struct origin first, target;
 
-	t->discarded = 0;
-	t->refusal = ERR_INIT;
-	headers_set(t, &origin);
-	(void)curl_easy_setopt(t->easy, CURLOPT_URL, url);
-	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
-	rc = curl_easy_perform(t->easy);
-	if (t->rc < 0 || rc == CURLE_OK || t->discarded > DISCARD_MAX)
-		return t->rc;
+	return strcmp(url, f->url) == 0 ||
+	       (origin_parse(f->url, &first) == 0 && origin_parse(url, &target) == 0 &&
+		strcmp(first.host, target.host) == 0 && (target.tls || !first.tls));
+}
+
+static void headers_set(struct transfer *t, const char *url)
+{
+	const struct http_fetch *f = t->f;
+	char *const lines[ARRAY_LEN(t->headers)] = {
+		f->body ? (char *)"Expect:" : NULL, f->body ? t->type_header : NULL,
+		f->public_header, credential_follows(f, url) ? f->header : NULL};
+	struct curl_slist *list = NULL;
+
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+		if (lines[i]) {
+			t->headers[i] = (struct curl_slist){lines[i], list};
+			list = &t->headers[i];
+		}
+	(void)curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, list);
+}
+
+static int failure_explain(struct transfer *t, CURLcode rc)
+{
+	const char *general = curl_easy_strerror(rc);
+	int code = rc == CURLE_OPERATION_TIMEDOUT     ? -ETIMEDOUT
+		   : rc == CURLE_COULDNT_RESOLVE_HOST ? -EHOSTUNREACH
+						      : -ECONNRESET;
+
 	if (rc == CURLE_ABORTED_BY_CALLBACK)
 		return cancel_check(t->cancel, t->e);
 	if (rc == CURLE_COULDNT_CONNECT && t->refusal.code)
 		return err_set(t->e, t->refusal.code, "%s", err_text(&t->refusal));
-	code = err_set(t->e, rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET, "%s",
-		       proxy_safe_message(t->why, curl_easy_strerror(rc)));
-	return rc == CURLE_PEER_FAILED_VERIFICATION ? ca_store_explain(&t->store, code, t->e)
+	t->result->untrusted = rc == CURLE_PEER_FAILED_VERIFICATION;
+	(void)err_set(t->e, code, "%s",
+		      t->f->secret_url ? general : proxy_safe_message(t->why, general));
+	return t->result->untrusted && !t->f->roots ? ca_store_explain(&t->store, code, t->e)
 						    : code;
 }
 
-static int follow(struct transfer *t, const struct registry_proxies *proxies)
+static int request_perform(struct transfer *t, const char *url,
+			   const struct registry_proxies *proxies)
 {
-	auto_free char *url = xstrdup(t->d->url);
+	struct origin origin;
+	auto_free char *proxy = !t->f->direct && origin_parse(url, &origin) == 0
+					? proxy_for(proxies, &origin)
+					: NULL;
+	CURLcode rc;
 
-	for (int i = 0; i <= LIMIT_DOWNLOAD_REDIRECTS; i++) {
-		int rc = perform(t, url, proxies);
+	t->header_bytes = t->discarded = 0;
+	t->has_enough = false;
+	t->refusal = ERR_INIT;
+	buf_reset(&t->result->body);
+	headers_set(t, url);
+	(void)curl_easy_setopt(t->easy, CURLOPT_URL, url);
+	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
+	rc = curl_easy_perform(t->easy);
+	return t->rc < 0 || t->has_enough || rc == CURLE_OK ? t->rc : failure_explain(t, rc);
+}
+
+static int redirects_follow(struct transfer *t, const struct registry_proxies *proxies)
+{
+	auto_free char *url = NULL;
+
+	for (int i = 0; i <= t->f->redirects; i++) {
+		int rc = request_perform(t, url ? url : t->f->url, proxies);
 		char *next = NULL;
 
 		(void)curl_easy_getinfo(t->easy, CURLINFO_REDIRECT_URL, &next);
-		if (rc < 0 || !next || status_of(t) == 304)
+		if (rc < 0 || !t->f->redirects || !next || status_of(t) == 304)
 			return rc;
 		str_set(&url, next);
 	}
-	return err_set(t->e, -ELOOP, "too many redirects (limit %d)", LIMIT_DOWNLOAD_REDIRECTS);
+	return err_set(t->e, -ELOOP, "too many redirects (limit %d)", t->f->redirects);
 }
 
-static void result_fill(const struct transfer *t, struct download_result *ret)
-{
-	struct curl_header *header;
-	curl_off_t modified = -1;
-
-	(void)curl_easy_getinfo(t->easy, CURLINFO_FILETIME_T, &modified);
-	*ret = (struct download_result){.status = status_of(t), .modified_s = MAX_OF(modified, 0)};
-	if (curl_easy_header(t->easy, "ETag", 0, CURLH_HEADER, -1, &header) == CURLHE_OK)
-		ret->etag = xstrdup(header->value);
-	/* libcurl's own decoding would fail on the other values, which servers do send. */
-	if (curl_easy_header(t->easy, "Content-Encoding", 0, CURLH_HEADER, -1, &header) ==
-	    CURLHE_OK)
-		ret->gzip = strcasecmp(header->value, "gzip") == 0;
-}
-
-int registry_download(struct registry *r, const struct download *d, struct cancel *cancel,
-		      struct download_result *ret, struct err *e)
-{
-	auto_free char *condition = d->etag ? xasprintf("If-None-Match: %s", d->etag) : NULL;
-	struct transfer t = {.d = d, .cancel = cancel, .condition.data = condition, .e = e};
-	struct registry_settings settings = {0};
-	int rc = libcurl_load(e);
-
-	if (rc < 0)
-		return rc;
-	t.easy = curl_easy_init();
-	if (!t.easy)
-		abort();
-	registry_settings_get(r, &settings);
-	options_set(&t);
-	(void)curl_easy_setopt(t.easy, CURLOPT_OPENSOCKETFUNCTION, on_socket);
-	(void)curl_easy_setopt(t.easy, CURLOPT_OPENSOCKETDATA, &t);
-	rc = follow(&t, &settings.proxies);
-	if (rc == 0)
-		result_fill(&t, ret);
-	curl_easy_cleanup(t.easy);
-	table_done(&registry_settings_table, &settings);
-	return rc;
-}
-
-/* Ends the transfer at the final status line, so that a receiver cannot flood it. */
-static size_t on_post_header(char *p, size_t size, size_t n, void *arg)
-{
-	struct transfer *t = arg;
-
-	t->discarded += size * n;
-	return status_of(t) >= 200 || t->discarded > DISCARD_MAX ? 0 : size * n;
-}
-
-static int post_perform(struct transfer *t, const struct json_post *p,
-			const struct registry_proxies *proxies)
-{
-	struct curl_slist expect = {.data = (char *)"Expect:"};
-	struct curl_slist type = {(char *)"Content-Type: application/json", &expect};
-	struct curl_slist headers = {p->header, &type};
-	struct origin origin;
-	auto_free char *proxy =
-		origin_parse(p->url, &origin) == 0 ? proxy_for(proxies, &origin) : NULL;
-	CURLcode rc;
-
-	(void)curl_easy_setopt(t->easy, CURLOPT_URL, p->url);
-	(void)curl_easy_setopt(t->easy, CURLOPT_PROXY, str_or_empty(proxy));
-	(void)curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, &headers);
-	(void)curl_easy_setopt(t->easy, CURLOPT_POSTFIELDS, p->json);
-	(void)curl_easy_setopt(t->easy, CURLOPT_TIMEOUT_MS, p->timeout_ms);
-	(void)curl_easy_setopt(t->easy, CURLOPT_HEADERFUNCTION, on_post_header);
-	(void)curl_easy_setopt(t->easy, CURLOPT_HEADERDATA, t);
-	(void)curl_easy_setopt(t->easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
-	rc = curl_easy_perform(t->easy);
-	if ((rc == CURLE_WRITE_ERROR || rc == CURLE_OK) && status_of(t) >= 200)
-		return status_of(t);
-	if (rc == CURLE_OPERATION_TIMEDOUT)
-		return err_set(t->e, -ETIMEDOUT, "the receiver did not respond within %ld ms",
-			       p->timeout_ms);
-	if (rc == CURLE_WRITE_ERROR || rc == CURLE_OK)
-		return err_set(t->e, -EPROTO, "the receiver's response has no final status");
-	return err_set(t->e, -EIO, "the request failed: %s", curl_easy_strerror(rc));
-}
-
-static int body_refuse(void *arg, const void *p, size_t n, int64_t total, struct err *e)
-{
-	return -EPROTO;
-}
-
-int registry_post(struct registry *r, const struct json_post *p, struct cancel *cancel,
-		  struct err *e)
-{
-	const struct download d = {.take = body_refuse};
-	struct transfer t = {.d = &d, .cancel = cancel, .e = e};
-	struct registry_settings settings = {0};
-	int rc = libcurl_load(e);
-
-	if (rc < 0)
-		return rc;
-	t.easy = curl_easy_init();
-	if (!t.easy)
-		abort();
-	registry_settings_get(r, &settings);
-	options_set(&t);
-	rc = post_perform(&t, p, &settings.proxies);
-	curl_easy_cleanup(t.easy);
-	table_done(&registry_settings_table, &settings);
-	return rc;
-}
-
-static size_t on_fetch_body(char *p, size_t size, size_t n, void *arg)
-{
-	return buf_add(arg, p, size * n) == 0 ? size * n : 0;
-}
-
-/* libcurl keeps all headers in memory, and before 8.3 without a limit. */
-static size_t on_fetch_header(char *p, size_t size, size_t n, void *arg)
-{
-	struct transfer *t = arg;
-
-	t->discarded += size * n;
-	return t->discarded > DISCARD_MAX ? 0 : size * n;
-}
-
-/* Records the address, which libcurl reports only after it has connected. */
-static curl_socket_t on_fetch_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
-{
-	struct http_fetched *ret = arg;
-	char text[NI_MAXHOST];
-
-	if (getnameinfo(&to->addr, to->addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0 &&
-	    (!ret->address || strcmp(text, ret->address) < 0))
-		str_set(&ret->address, text);
-	return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
-}
-
-static void fetch_options_set(struct transfer *t, const struct http_fetch *f,
-			      struct http_fetched *ret)
-{
-	CURL *c = t->easy;
-
-	options_set(t);
-	(void)curl_easy_setopt(c, CURLOPT_URL, f->url);
-	(void)curl_easy_setopt(c, CURLOPT_NOBODY, (long)f->head);
-	(void)curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, f->timeout_ms);
-	(void)curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_fetch_body);
-	(void)curl_easy_setopt(c, CURLOPT_WRITEDATA, &ret->body);
-	(void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_fetch_header);
-	(void)curl_easy_setopt(c, CURLOPT_HEADERDATA, t);
-	(void)curl_easy_setopt(c, CURLOPT_OPENSOCKETFUNCTION, on_fetch_socket);
-	(void)curl_easy_setopt(c, CURLOPT_OPENSOCKETDATA, ret);
-	if (f->body)
-		(void)curl_easy_setopt(c, CURLOPT_POSTFIELDS, f->body);
-	if (f->roots) {
-		struct curl_blob blob = {f->roots, strlen(f->roots), CURL_BLOB_COPY};
-
-		(void)curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
-		(void)curl_easy_setopt(c, CURLOPT_CAPATH, NULL);
-		(void)curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &blob);
-	}
-}
+/* ---- The response ---- */
 
 static const char *fetch_header(const struct transfer *t, const char *name)
 {
@@ -328,31 +266,27 @@ static int64_t fetch_retry_after_s(const struct transfer *t)
 	return MAX_OF(s, 0);
 }
 
-static int fetch_error(const struct transfer *t, const struct http_fetch *f, CURLcode rc)
+static void result_fill(const struct transfer *t, struct http_fetched *ret)
 {
-	int code = rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET;
+	curl_off_t modified = -1;
 
-	if (rc == CURLE_WRITE_ERROR)
-		return err_set(t->e, -EMSGSIZE, "the response is larger than %zu bytes", f->max);
-	code = err_set(t->e, rc == CURLE_COULDNT_RESOLVE_HOST ? -EHOSTUNREACH : code, "%s",
-		       proxy_safe_message(t->why, curl_easy_strerror(rc)));
-	return rc == CURLE_PEER_FAILED_VERIFICATION && !f->roots
-		       ? ca_store_explain(&t->store, code, t->e)
-		       : code;
+	(void)curl_easy_getinfo(t->easy, CURLINFO_FILETIME_T, &modified);
+	ret->status = status_of(t);
+	ret->modified_s = MAX_OF(modified, 0);
+	ret->location = xstrdup(fetch_header(t, "Location"));
+	ret->nonce = xstrdup(fetch_header(t, "Replay-Nonce"));
+	ret->etag = xstrdup(fetch_header(t, "ETag"));
+	ret->retry_after_s = fetch_retry_after_s(t);
+	/* libcurl's own decoding would fail on the other values, which servers do send. */
+	ret->gzip = strcasecmp(str_or_empty(fetch_header(t, "Content-Encoding")), "gzip") == 0;
 }
 
-int registry_fetch(struct registry *r, const struct http_fetch *f,
-		   const struct fetch_extras *extras, struct cancel *cancel,
+int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel *cancel,
 		   struct http_fetched *ret, struct err *e)
 {
-	auto_free char *type = xasprintf("Content-Type: %s", str_or_empty(f->type)), *proxy = NULL;
-	struct curl_slist expect = {.data = (char *)"Expect:"}, headers = {type, &expect};
-	struct curl_slist more[ARRAY_LEN(extras->headers)], *first = f->body ? &headers : NULL;
-	const struct download d = {0};
-	struct transfer t = {.d = &d, .cancel = cancel, .e = e};
+	auto_free char *type = xasprintf("Content-Type: %s", str_or_empty(f->type));
+	struct transfer t = {.f = f, .result = ret, .cancel = cancel, .e = e, .type_header = type};
 	struct registry_settings settings = {0};
-	struct origin origin;
-	CURLcode result;
 	int rc = libcurl_load(e);
 
 	if (rc < 0)
@@ -360,32 +294,23 @@ int registry_fetch(struct registry *r, const struct http_fetch *f,
 	t.easy = curl_easy_init();
 	if (!t.easy)
 		abort();
-	registry_settings_get(r, &settings);
-	if (!f->direct && origin_parse(f->url, &origin) == 0)
-		proxy = proxy_for(&settings.proxies, &origin);
-	table_done(&registry_settings_table, &settings);
 	ret->body = BUF_INIT(f->max);
-	fetch_options_set(&t, f, ret);
-	(void)curl_easy_setopt(t.easy, CURLOPT_PROXY, str_or_empty(proxy));
-	for (size_t i = 0; i < ARRAY_LEN(more) && extras->headers[i]; i++) {
-		more[i] = (struct curl_slist){extras->headers[i], first};
-		first = &more[i];
-	}
-	(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, first);
-	(void)curl_easy_setopt(t.easy, CURLOPT_CUSTOMREQUEST, extras->method);
-	result = curl_easy_perform(t.easy);
-	ret->status = status_of(&t);
-	ret->location = xstrdup(fetch_header(&t, "Location"));
-	ret->nonce = xstrdup(fetch_header(&t, "Replay-Nonce"));
-	ret->retry_after_s = fetch_retry_after_s(&t);
+	registry_settings_get(r, &settings);
+	options_set(&t);
+	rc = tls_set(&t);
+	if (rc == 0)
+		rc = redirects_follow(&t, &settings.proxies);
+	result_fill(&t, ret);
 	curl_easy_cleanup(t.easy);
-	return result == CURLE_OK ? 0 : fetch_error(&t, f, result);
+	table_done(&registry_settings_table, &settings);
+	return rc;
 }
 
 void registry_fetched_done(struct http_fetched *r)
 {
 	free(r->location);
 	free(r->nonce);
+	free(r->etag);
 	free(r->address);
 	buf_done(&r->body);
 }

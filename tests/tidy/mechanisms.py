@@ -12,6 +12,9 @@ MECHANISMS = [
     (r"\bJAIL_TOOL_OPTION\b|\bseccomp_connect_spawn\b",
      ("runtime/tool", "runtime/container/jail", "runtime/container/seccomp", "main/shoal-shim"),
      "tool_spawn() in runtime/tool/tool_spawn.h"),
+    (r"\bcurl_easy_init\b", ("base/libcurl", "runtime/registry/http", "runtime/registry/download"),
+     "a struct http_fetch, with engine_fetch() or registry_fetch()"),
+    (r"\bnet_dial_socket\b", ("net/kernel/dial", "agent/engine/container_get"), "agent/engine/container_get.h"),
 ]
 
 

@@ -47,7 +47,7 @@ static int peer_dial(const char *url, struct err *err)
 __typeof__(plugin_file_connect) __wrap_plugin_file_connect;
 __typeof__(log_line) __wrap_log_line;
 __typeof__(net_dial_socket) __wrap_net_dial_socket;
-__typeof__(uv_tcp_connect) __wrap_uv_tcp_connect;
+int __wrap_connect(int fd, const struct sockaddr *to, socklen_t len);
 
 int __wrap_net_dial_socket(pid_t pid, bool host_network, int *ret_fd, struct err *err)
 {
@@ -56,10 +56,8 @@ int __wrap_net_dial_socket(pid_t pid, bool host_network, int *ret_fd, struct err
 }
 
 /* The socket is connected already. */
-int __wrap_uv_tcp_connect(uv_connect_t *req, uv_tcp_t *tcp, const struct sockaddr *to,
-			  uv_connect_cb connected)
+int __wrap_connect(int fd, const struct sockaddr *to, socklen_t len)
 {
-	connected(req, 0);
 	return 0;
 }
 
@@ -202,7 +200,7 @@ static void metrics_try(struct fuzz_input in)
 {
 	struct engine engine = {.config.loop = uv_default_loop()};
 	CLEANUP(metric_selector_done) struct metric_selector selector = {0};
-	const struct scrape_target target = {.path = "/", .selector = &selector};
+	const struct scrape_target target = {.port = 80, .path = "/", .selector = &selector};
 	int results = 0;
 
 	responses = in;

@@ -1,2 +1,2 @@
 target_link_options(${target} PRIVATE LINKER:--wrap=plugin_file_connect,--wrap=log_line)
-target_link_options(${target} PRIVATE LINKER:--wrap=net_dial_socket,--wrap=uv_tcp_connect)
+target_link_options(${target} PRIVATE LINKER:--wrap=net_dial_socket,--wrap=connect)

@@ -6,6 +6,7 @@
 
 #include "agent/engine/engine_git.h"
 #include "agent/engine/engine_networks.h"
+#include "agent/engine/engine_query.h"
 #include "agent/engine/engine_work.h"
 #include "fuzz/stateful/stateful.h"
 
@@ -158,13 +159,6 @@ void __wrap_engine_registry_inspect(struct engine *e, const char *ref,
 	(void)pending_start((struct pending){.inspected = done, .arg = arg});
 }
 
-WRAPS(engine_post);
-void *__wrap_engine_post(struct engine *e, const struct bytes *url, const char *header,
-			 const char *json, long timeout_ms, engine_done done, void *arg)
-{
-	return pending_start((struct pending){.done = done, .arg = arg});
-}
-
 WRAPS(engine_fetch);
 void *__wrap_engine_fetch(struct engine *e, const struct http_fetch *f, http_fetch_done done,
 			  void *arg)
@@ -172,8 +166,8 @@ void *__wrap_engine_fetch(struct engine *e, const struct http_fetch *f, http_fet
 	return pending_start((struct pending){.fetched = done, .arg = arg});
 }
 
-WRAPS(engine_post_cancel);
-void __wrap_engine_post_cancel(void *handle)
+WRAPS(engine_query_cancel);
+void __wrap_engine_query_cancel(void *handle)
 {
 	*(struct pending *)handle = (struct pending){0};
 }
@@ -189,5 +183,5 @@ WRAPS(engine_git_cancel);
 void __wrap_engine_git_cancel(struct git_run *run)
 {
 	if (run)
-		__wrap_engine_post_cancel(run);
+		__wrap_engine_query_cancel(run);
 }

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_disk.h"
-#include "agent/engine/engine_dns.h"
+#include "agent/engine/engine_query.h"
 #include "agent/engine/engine_images.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_shipped.h"
@@ -208,12 +208,6 @@ void engine_tunnels_stop(struct engine *engine)
 }
 
 /* No simulated swarm has a webhook, uses ACME or follows a tag. */
-void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
-		  const char *json, long timeout_ms, engine_done done, void *arg)
-{
-	abort();
-}
-
 void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
 		   void *arg)
 {
@@ -232,18 +226,13 @@ void *engine_dns_sync(struct engine *engine, const struct dns_sync *s, dns_sync_
 	abort();
 }
 
-void engine_dns_sync_cancel(void *handle)
-{
-	abort();
-}
-
 void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
 		      engine_tag_polled done, void *arg)
 {
 	abort();
 }
 
-void engine_post_cancel(void *handle)
+void engine_query_cancel(void *handle)
 {
 	abort();
 }

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "agent/engine/engine_git.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/engine_query.h"
 #include "manager/manager_follow.h"
 #include "manager/member/member.h"
 #include "model/swarm/stack_follow.h"
@@ -122,8 +122,8 @@ static void poll_cancel(void *run)
 		*(struct git_run *)run = (struct git_run){0};
 }
 
-WRAP(engine_post_cancel);
-void wrap_engine_post_cancel(void *handle)
+WRAP(engine_query_cancel);
+void wrap_engine_query_cancel(void *handle)
 {
 	poll_cancel(handle);
 }

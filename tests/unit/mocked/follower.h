@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_query.h"
 #include "unit/manager/controllers.h"
 
 #include "agent/engine/engine_pull.h"
@@ -135,8 +136,8 @@ void *wrap_engine_tag_poll(struct engine *engine, const char *tag, const struct 
 	return q;
 }
 
-WRAP(engine_post_cancel);
-void wrap_engine_post_cancel(void *handle)
+WRAP(engine_query_cancel);
+void wrap_engine_query_cancel(void *handle)
 {
 	((struct query *)handle)->done = NULL;
 }

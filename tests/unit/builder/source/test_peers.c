@@ -190,10 +190,10 @@ static void gives_up_a_stalled_download(void **state)
 {
 	auto_close int server = -1;
 	auto_free char *url = silent_server("http", &server);
-	const struct download d = {.url = url, .stall_s = 1};
-	struct download_result result;
+	const struct http_fetch d = {.url = url, .stall_s = 1};
+	CLEANUP(registry_fetched_done) struct http_fetched result = {0};
 
-	assert_int_equal(registry_download(host.registry, &d, &cancel, &result, &e), -ETIMEDOUT);
+	assert_int_equal(registry_fetch(host.registry, &d, &cancel, &result, &e), -ETIMEDOUT);
 }
 
 static void gives_up_a_stalled_git(void **state)
