@@ -3,9 +3,6 @@
  */
 #pragma once
 
-/* How long `swarm ca --rotate` keeps polling a manager that has no leader. */
-#define LIMIT_ROTATION_OUTAGE_MS 60000u
-
 #define LIMIT_CLIENT_HANDSHAKE_MS 30000u /* for a TLS handshake with the daemon */
 /* Bytes of the headers from DOCKER_CUSTOM_HEADERS, config.json and SHOAL_TOKEN. */
 #define LIMIT_CLIENT_HEADERS (16u << 10)

@@ -13,6 +13,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 
 #define CLEAR "\033[H\033[2J" /* move the cursor home and clear the screen */
 
@@ -218,14 +219,13 @@ static int round_run(struct stats *s, bool print)
 
 int cli_stats(struct cli *c, const struct flags *f)
 {
-	const struct timespec second = {.tv_sec = 1};
+	auto_wait w = {.pause_ms = 1000}; /* the sampling interval */
 	struct stats s = {.c = c, .f = f};
-	int status = round_run(&s, false);
+	int status = 0;
 
-	while (status == 0) {
-		(void)nanosleep(&second, NULL); /* the sampling interval */
-		status = round_run(&s, true);
-		if (flag_true(f, "no-stream"))
+	for (bool print = false; status == 0 && wait_next(&w); print = true) {
+		status = round_run(&s, print);
+		if (print && flag_true(f, "no-stream"))
 			break;
 	}
 	LIST_EACH (b, &s.before)

@@ -3,16 +3,13 @@
  */
 #include "cli/migrate/daemon.h"
 
-#include <poll.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/http/http_url.h"
 #include "cli/call.h"
 #include "cli/refusal.h"
 #include "cli/ssh.h"
-
-#define POLL_MS 100
+#include "cli/wait.h"
 
 int daemon_open(struct daemon *d, const char *kind, const struct cli_endpoint *endpoint,
 		long timeout_ms, struct err *e)
@@ -144,17 +141,17 @@ int daemon_list(struct daemon *d, const char *family, const char *key, const cha
 int daemon_wait(struct daemon *d, int (*check)(struct daemon *d, const void *arg, struct err *e),
 		const void *arg, struct err *e)
 {
-	uint64_t deadline = clock_mono_ms() + (uint64_t)d->timeout_ms;
-	int rc;
+	auto_wait w = {.pause_ms = WAIT_SHORT_PAUSE_MS,
+		       .timeout_ms = MAX_OF((uint64_t)d->timeout_ms, (uint64_t)1)};
 
-	while ((rc = check(d, arg, e)) == -EINPROGRESS) {
-		if (clock_mono_ms() >= deadline) {
-			e->code = -ETIMEDOUT;
-			return err_wrap(e, "timed out waiting for %s (see --timeout)", d->kind);
-		}
-		(void)poll(NULL, 0, POLL_MS);
+	while (wait_next(&w)) {
+		int rc = check(d, arg, e);
+
+		if (rc != -EINPROGRESS)
+			return rc;
 	}
-	return rc;
+	e->code = -ETIMEDOUT;
+	return err_wrap(e, "timed out waiting for %s (see --timeout)", d->kind);
 }
 
 json_t *doc_at(const json_t *doc, const char *path)

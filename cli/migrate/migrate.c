@@ -4,14 +4,13 @@
  * Every step is idempotent, and the journal is written before the steps that it allows. A run that
  * was killed is therefore resumed by repeating the steps of each move's phase.
  */
-#include <limits.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
+#include "cli/wait.h"
 
 #define MONITOR_MS 5000 /* as for an update */
 
@@ -119,7 +118,7 @@ static int group_monitor(struct migration *m, size_t group, struct err *e)
 		rc = group_failures_check(m, group, seen, e);
 		if (rc < 0 && rc != -EINPROGRESS)
 			return rc;
-		(void)poll(NULL, 0, (int)MIN_OF(period_ms, (int64_t)INT_MAX));
+		wait_pause(period_ms);
 		rc = group_failures_check(m, group, seen, e);
 	} while (rc == -EINPROGRESS && clock_mono_ms() < deadline);
 	return rc;

@@ -4,15 +4,14 @@
 #include "cli/provision/provision.h"
 
 #include <limits.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/limits/provision.h"
 #include "cli/call.h"
 #include "cli/refusal.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 
-#define CHECK_MS 250   /* between two checks of a wait */
 #define NOTICE_MS 5000 /* before the reason for a wait is printed, and between two reasons */
 
 void provision_print(const struct provision *p, const char *fmt, ...)
@@ -32,28 +31,28 @@ void provision_print(const struct provision *p, const char *fmt, ...)
 int provision_wait(struct provision *p, int (*check)(void *arg, struct err *e), void *arg,
 		   struct err *e)
 {
-	uint64_t start_ms = clock_mono_ms(), printed_ms = start_ms;
+	auto_wait w = {.timeout_ms = MAX_OF((uint64_t)p->timeout_ms, (uint64_t)1)};
+	uint64_t printed_ms = clock_mono_ms();
 	char timeout[DURATION_TEXT_MAX];
 	struct err printed = ERR_INIT;
-	int rc;
 
-	while ((rc = check(arg, e)) == -EINPROGRESS) {
-		uint64_t now_ms = clock_mono_ms();
+	while (wait_next(&w)) {
+		int rc;
 
-		if (now_ms - start_ms >= (uint64_t)p->timeout_ms) {
-			duration_format(p->timeout_ms * NS_PER_MS, timeout);
-			e->code = -ETIMEDOUT;
-			return err_wrap(e, "timed out after %s", timeout);
-		}
-		if (now_ms - printed_ms >= NOTICE_MS && strcmp(e->msg, printed.msg) != 0) {
+		*e = ERR_INIT;
+		rc = check(arg, e);
+		if (rc != -EINPROGRESS)
+			return rc;
+		if (!wait_has_expired(&w) && clock_mono_ms() - printed_ms >= NOTICE_MS &&
+		    strcmp(e->msg, printed.msg) != 0) {
 			provision_print(p, "  Waiting: %s", e->msg);
 			printed = *e;
-			printed_ms = now_ms;
+			printed_ms = clock_mono_ms();
 		}
-		*e = ERR_INIT;
-		(void)poll(NULL, 0, CHECK_MS);
 	}
-	return rc;
+	duration_format(p->timeout_ms * NS_PER_MS, timeout);
+	e->code = -ETIMEDOUT;
+	return err_wrap(e, "timed out after %s", timeout);
 }
 
 int provision_refresh(struct provision *p, struct err *e)

@@ -11,7 +11,6 @@
 #include "cli/service_view.h"
 #include "model/service/verdict.h"
 
-#define PROGRESS_POLL_MS 200
 #define PROGRESS_PROBE_NS (5 * 1000000000LL) /* a probe that fails for less time is not shown */
 #define PROGRESS_BARS 20 /* with more tasks than this, only the total is shown */
 
@@ -91,11 +90,6 @@ void progress_set_done(struct progress_set *set);
  * operation continues in the background.
  */
 int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o);
-/*
- * Returns true, after a pause, if a request that ended with `rc` should be repeated because the
- * manager is unavailable. `*since` is when the outage began, in monotonic ns; start with 0.
- */
-bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct err *e);
 /* Prints why the change has failed, with the output of the task that caused it. */
 void progress_report(struct cli *c, const struct progress *p);
 /*

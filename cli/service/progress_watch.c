@@ -4,7 +4,6 @@
  * On a terminal, the progress lines are redrawn in place. Otherwise, each new line is printed once.
  * The lines of a stack, or of several services, begin with their service's name.
  */
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -19,18 +18,11 @@
 #include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 #include "model/value/labels.h"
 
 #define POLLED_BEHIND 4 /* services that each round polls besides the one that is shown */
 #define REQUEST_TIMEOUT_MS (LIMIT_PROGRESS_OUTAGE_S * 1000L)
-
-static volatile sig_atomic_t interrupted;
-
-static void progress_on_interrupt(int number)
-{
-	(void)number;
-	interrupted = 1;
-}
 
 struct screen {
 	FILE *out;
@@ -96,28 +88,6 @@ static bool node_active(const char *id, void *data)
 		if (id && strcmp(n->o.id, id) == 0)
 			return n->status.state != NODE_DOWN;
 	return false;
-}
-
-bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct err *e)
-{
-	/* -ENOENT is also the error for a missing socket. */
-	bool unavailable = rc == -EAGAIN || rc == -ECONNREFUSED || rc == -ECONNRESET ||
-			   rc == -ECONNABORTED || rc == -ETIMEDOUT || rc == -EHOSTUNREACH ||
-			   rc == -ENETUNREACH || (rc == -ENOENT && !refusal_is_not_found(c, e));
-
-	if (!unavailable) {
-		*since = 0;
-		return false;
-	}
-	if (!*since) {
-		cli_message(c, "warning: retrying for %d seconds: %s", LIMIT_PROGRESS_OUTAGE_S,
-			    err_text(e));
-		*since = clock_mono_ns();
-	}
-	if (clock_mono_ns() - *since >= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC)
-		return false;
-	(void)poll(NULL, 0, PROGRESS_POLL_MS);
-	return true;
 }
 
 struct waiter {
@@ -290,14 +260,16 @@ struct progress_options progress_options_of(const struct flags *f)
 
 static int waiter_run(struct waiter *w)
 {
-	int64_t outage = 0;
+	auto_wait loop = {.c = w->c, .interruptible = true};
 
-	w->swarm_deadline = w->o->stall_is_set ? 0 : swarm_deadline_read(w->c);
-	while (!interrupted) {
+	for (bool first = true; wait_next(&loop); first = false) {
 		struct err e = ERR_INIT;
-		int rc = waiter_round(w, &e);
+		int rc;
 
-		if (progress_outage_wait(w->c, &outage, rc, &e)) {
+		if (first && !w->o->stall_is_set)
+			w->swarm_deadline = swarm_deadline_read(w->c);
+		rc = waiter_round(w, &e);
+		if (wait_retries(&loop, rc, &e)) {
 			w->screen.painted = 0;
 			continue;
 		}
@@ -305,7 +277,6 @@ static int waiter_run(struct waiter *w)
 			(void)cli_fail(w->c, &e);
 		if (rc < 0 || waiter_show(w))
 			return waiter_report(w) || rc < 0;
-		(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
 	(void)fprintf(w->c->out,
 		      "Operation continuing in background.\n"
@@ -316,7 +287,6 @@ static int waiter_run(struct waiter *w)
 
 int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o)
 {
-	struct sigaction action = {.sa_handler = progress_on_interrupt}, before;
 	struct waiter w = {.c = c,
 			   .o = o,
 			   .set = set,
@@ -332,16 +302,14 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
 			       "result, or see `shoal status`.");
 	if (!set->all.n || o->detach)
 		return 0;
-	sigaction(SIGINT, &action, &before);
 	c->timeout_ms = REQUEST_TIMEOUT_MS;
 	status = waiter_run(&w);
-	if (status == 0 && !interrupted && set->all.v[0].verdict.kind != VERDICT_OF_SCALING) {
+	if (status == 0 && set->all.v[0].verdict.kind != VERDICT_OF_SCALING) {
 		if (!o->quiet)
 			progress_urls_print(c, set);
 		progress_routes_warn(c, set);
 	}
 	c->timeout_ms = timeout_ms;
-	sigaction(SIGINT, &before, NULL);
 	strs_done(&w.screen.printed);
 	return status;
 }

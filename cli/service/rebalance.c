@@ -2,8 +2,6 @@
  * `service rebalance`: starts or stops a rebalance and reports its progress.
  */
 #include <inttypes.h>
-#include <poll.h>
-#include <signal.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -11,14 +9,7 @@
 #include "cli/call.h"
 #include "cli/message.h"
 #include "cli/service/progress.h"
-
-static volatile sig_atomic_t interrupted;
-
-static void rebalance_on_interrupt(int number)
-{
-	(void)number;
-	interrupted = 1;
-}
+#include "cli/wait.h"
 
 /* State of the wait for a rebalance. */
 struct watcher {
@@ -79,17 +70,12 @@ static int rebalance_poll_once(struct watcher *w, struct err *e)
 
 static int rebalance_watch(struct watcher *w)
 {
-	struct sigaction action = {.sa_handler = rebalance_on_interrupt}, before;
+	auto_wait loop = {.interruptible = true};
 	struct err e = ERR_INIT;
 
-	sigaction(SIGINT, &action, &before);
-	while (w->status < 0 && !interrupted) {
+	while (w->status < 0 && wait_next(&loop))
 		if (rebalance_poll_once(w, &e) < 0)
 			w->status = cli_fail(w->c, &e);
-		else if (w->status < 0)
-			(void)poll(NULL, 0, PROGRESS_POLL_MS);
-	}
-	sigaction(SIGINT, &before, NULL);
 	free(w->stall.state);
 	if (w->status < 0)
 		(void)fprintf(w->c->out, "Operation continuing in background.\n");

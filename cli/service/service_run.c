@@ -7,7 +7,6 @@
  * A script's stdin is often the script itself, or the list that a loop reads. Without -i, stdin is
  * therefore consumed only if the command reads it, as it would be by a local process.
  */
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -25,9 +24,8 @@
 #include "cli/service/service_image.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 #include "model/value/one_off.h"
-
-#define RUN_POLL_MS 100
 
 static volatile sig_atomic_t run_signal;
 
@@ -55,10 +53,10 @@ struct service_run {
 	struct service_view job; /* as last read, like `task` */
 	struct task_view task;
 	struct attached streams;
-	char *exec;        /* the ID of their exec */
-	struct err output; /* why they have failed */
-	bool abandoned;    /* the command cannot continue without them */
-	int64_t outage;    /* for progress_outage_wait() */
+	char *exec;         /* the ID of their exec */
+	struct err output;  /* why they have failed */
+	bool abandoned;     /* the command cannot continue without them */
+	uint64_t outage_ms; /* see struct wait; one outage may span several requests */
 };
 
 static int run_request_fill(struct cli *c, const struct flags *f, struct one_off_request *r,
@@ -174,13 +172,17 @@ static int run_read(struct service_run *r, const char *pattern, const char *id,
 		    const struct table *t, void *view, struct err *e)
 {
 	auto_free void *read = xcalloc(1, t->size);
+	auto_wait w = {.c = r->c, .outage_ms = r->outage_ms};
 	auto_buf path = CALL_PATH;
-	int rc;
+	int rc = 0;
 
 	path_add(&path, pattern, id);
-	do
+	while (wait_next(&w)) {
 		rc = call_get(r->c, buf_text(&path), t, read, e);
-	while (progress_outage_wait(r->c, &r->outage, rc, e) && !run_signal);
+		if (!wait_retries(&w, rc, e) || run_signal)
+			break;
+	}
+	r->outage_ms = w.outage_ms;
 	table_done(t, rc == 0 ? view : read);
 	if (rc == 0)
 		memcpy(view, read, t->size);
@@ -195,9 +197,10 @@ static const char *run_stopped(const struct service_run *r)
 /* Waits until the task has reached `state` or was stopped, or for a signal. */
 static int run_wait(struct service_run *r, enum task_state state, struct err *e)
 {
+	auto_wait w = {.pause_ms = WAIT_SHORT_PAUSE_MS};
 	auto_free char *shown = NULL;
 
-	while (!run_signal) {
+	while (wait_next(&w) && !run_signal) {
 		auto_free char *why = NULL;
 		int rc = run_read(r, "/services/%", r->id, &service_view_table, &r->job, e);
 
@@ -212,7 +215,6 @@ static int run_wait(struct service_run *r, enum task_state state, struct err *e)
 		if (*why && strcmp(why, str_or_empty(shown)) != 0)
 			cli_message(r->c, "waiting: %s", why);
 		str_set(&shown, why);
-		(void)poll(NULL, 0, RUN_POLL_MS);
 	}
 	return 0;
 }
@@ -273,15 +275,21 @@ static void run_remove(struct service_run *r)
 {
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
-	int64_t until = clock_mono_ns() +
-			MIN_OF(stop_grace_of(r->task.spec.container), NS_SPAN_MAX) +
-			LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC;
-	int rc;
+	auto_wait removal = {.c = r->c, .outage_ms = r->outage_ms};
+	auto_wait stop = {.pause_ms = WAIT_SHORT_PAUSE_MS,
+			  .timeout_ms = (uint64_t)(MIN_OF(stop_grace_of(r->task.spec.container),
+							  NS_SPAN_MAX) /
+						   NS_PER_MS) +
+					LIMIT_PROGRESS_OUTAGE_S * UINT64_C(1000)};
+	int rc = 0;
 
 	path_add(&path, "/services/%", r->id);
-	do
+	while (wait_next(&removal)) {
 		rc = call_do(r->c, "DELETE", buf_text(&path), NULL, &e);
-	while (progress_outage_wait(r->c, &r->outage, rc, &e));
+		if (!wait_retries(&removal, rc, &e))
+			break;
+	}
+	r->outage_ms = removal.outage_ms;
 	if (rc < 0 && !refusal_is_not_found(r->c, &e)) {
 		(void)err_wrap(
 			&e, "cannot remove job %s; the managers remove it after its task has ended",
@@ -289,10 +297,8 @@ static void run_remove(struct service_run *r)
 		(void)cli_fail(r->c, &e);
 	}
 	while (rc == 0 && (run_signal || r->abandoned) && r->task.id &&
-	       !task_state_final(r->task.status.state) && clock_mono_ns() < until) {
-		(void)poll(NULL, 0, RUN_POLL_MS);
+	       !task_state_final(r->task.status.state) && wait_next(&stop))
 		rc = run_read(r, "/tasks/%", r->task.id, &task_view_table, &r->task, &e);
-	}
 }
 
 static int run_follow(struct service_run *r)

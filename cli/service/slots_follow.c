@@ -4,8 +4,6 @@
  * The managers do the work, so this only polls. On a terminal, one line shows the progress.
  * Otherwise, each phase is printed once.
  */
-#include <poll.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include "base/limits/progress.h"
@@ -14,6 +12,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 #include "model/problem/reason.h"
 #include "model/swarm/verification.h"
 #include "model/value/host_path.h"
@@ -39,13 +38,6 @@ struct follower {
 };
 /* Examines one poll. Returns 0 to go on, 1 at a successful end, or an error. */
 typedef int follower_step(struct follower *x, const struct list_slot_view *slots, struct err *e);
-
-static volatile sig_atomic_t interrupted;
-
-static void follower_on_interrupt(int number)
-{
-	interrupted = 1;
-}
 
 static void follower_erase(struct follower *x)
 {
@@ -91,14 +83,12 @@ static void follower_show(struct follower *x, const char *name, const char *phas
 
 static int follower_run(struct follower *x, follower_step *step, const char *what, struct err *e)
 {
-	struct sigaction action = {.sa_handler = follower_on_interrupt}, before;
+	auto_wait w = {.c = x->c, .interruptible = true};
 	long timeout_ms = x->c->timeout_ms;
-	int64_t outage = 0;
 	int rc = 0;
 
-	sigaction(SIGINT, &action, &before);
 	x->c->timeout_ms = LIMIT_PROGRESS_OUTAGE_S * 1000L;
-	while (rc == 0 && !interrupted) {
+	while (rc == 0 && wait_next(&w)) {
 		struct list_slot_view slots = {0};
 
 		*e = (struct err)ERR_INIT;
@@ -108,14 +98,11 @@ static int follower_run(struct follower *x, follower_step *step, const char *wha
 		table_done(&list_slot_view_table, &slots);
 		if (rc != 0)
 			follower_erase(x);
-		if (progress_outage_wait(x->c, &outage, rc, e))
+		if (wait_retries(&w, rc, e))
 			rc = 0;
-		else if (rc == 0)
-			(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
 	follower_erase(x);
 	x->c->timeout_ms = timeout_ms;
-	sigaction(SIGINT, &before, NULL);
 	free(x->phase);
 	free(x->task);
 	strs_done(&x->running);
@@ -125,7 +112,7 @@ static int follower_run(struct follower *x, follower_step *step, const char *wha
 			       "interrupted, but the %s continues: `shoal service data` shows it, "
 			       "and `shoal service move --cancel SERVICE.SLOT` ends it",
 			       what);
-	if (outage)
+	if (w.outage_ms)
 		return err_wrap(e, "the result of the %s is unknown; see `shoal service data`",
 				what);
 	return MIN_OF(rc, 0);

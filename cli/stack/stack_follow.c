@@ -4,7 +4,6 @@
 #include "cli/stack/stack_follow.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/id.h"
@@ -19,6 +18,7 @@
 #include "cli/stack/follow_flags.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 #include "model/service/schedule.h"
 #include "model/swarm/failure.h"
 
@@ -101,11 +101,11 @@ static bool poll_is_waiting(const struct follow_view *v)
 static int poll_wait(struct cli *c, const char *stack, struct follow_views *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
-	int64_t outage = 0;
+	auto_wait w = {.c = c};
 	bool explained = false;
 
 	path_add(&path, "/follows/%/poll", stack);
-	for (;;) {
+	while (wait_next(&w)) {
 		int rc = stack_follows_get(c, stack, ret, e);
 
 		if (rc == 0 && !ret->list.n)
@@ -113,15 +113,15 @@ static int poll_wait(struct cli *c, const char *stack, struct follow_views *ret,
 		if (rc == 0 && poll_is_lost(ret->list.v))
 			rc = call_do(c, "POST", buf_text(&path), NULL, e);
 		else if (rc == 0 && !ret->list.v->pending)
-			return 0;
+			break;
 		else if (rc == 0 && !explained && poll_is_waiting(ret->list.v))
 			explained = follow_trouble_print(c, ret->list.v);
-		if (!progress_outage_wait(c, &outage, rc, e) && rc < 0)
+		if (!wait_retries(&w, rc, e) && rc < 0)
 			return rc;
 		table_done(&follow_views_table, ret);
 		*ret = (struct follow_views){0};
-		(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
+	return 0;
 }
 
 /* Adds a service, unless it has been at rest since before the commit's time `at`. */
@@ -153,12 +153,14 @@ static int rollout_wait(struct cli *c, const struct flags *f, const struct commi
 	struct list_service_view all = {0};
 	struct progress_set services = {0};
 	struct err e = ERR_INIT;
-	int64_t outage = 0;
-	int status;
+	auto_wait w = {.c = c};
+	int status = 0;
 
-	do
+	while (wait_next(&w)) {
 		status = stack_get(c, "services", f->args[0], &list_service_view_table, &all, &e);
-	while (progress_outage_wait(c, &outage, status, &e));
+		if (!wait_retries(&w, status, &e))
+			break;
+	}
 	LIST_EACH (v, &all.list)
 		rollout_add(&services, &all, &v->s, commit->at);
 	status = status < 0 ? cli_fail(c, &e) : progress_wait(c, &services, &options);

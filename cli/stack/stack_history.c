@@ -4,7 +4,6 @@
  */
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -18,6 +17,7 @@
 #include "cli/stack/stack_follow.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 #include "model/swarm/failure.h"
 #include "model/value/identity.h"
 
@@ -188,18 +188,19 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
 			const struct progress_options *o)
 {
-	int64_t began = clock_mono_ns(), outage = 0;
+	int64_t began = clock_mono_ns();
+	auto_wait w = {.c = c};
 	auto_free char *message = NULL;
 	auto_buf path = CALL_PATH;
 	bool waits = true;
 
 	path_add(&path, "/stacks/%/versions", stack);
-	while (waits) {
+	while (waits && wait_next(&w)) {
 		struct stored_list all = {0};
 		struct err e = ERR_INIT;
 		int rc = call_get(c, buf_text(&path), &stored_list_table, &all, &e);
 
-		waits = progress_outage_wait(c, &outage, rc, &e);
+		waits = wait_retries(&w, rc, &e);
 		LIST_EACH (v, &all.list) {
 			if (v->version != version)
 				continue;
@@ -210,7 +211,6 @@ int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
 		table_done(&stored_list_table, &all);
 		if (rc < 0 && !waits)
 			return cli_fail(c, &e);
-		(void)poll(NULL, 0, waits ? PROGRESS_POLL_MS : 0);
 	}
 	if (message)
 		cli_message(c, "Version %" PRIu64 " of stack %s has failed: %s", version, stack,

@@ -3,7 +3,6 @@
  */
 #include <ctype.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -15,6 +14,7 @@
 #include "cli/service/service_ls.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_follow.h"
+#include "cli/wait.h"
 
 static const struct column columns[] = {
 	{"Name", "NAME", true},
@@ -193,14 +193,12 @@ static int tasks_left(struct cli *c, const char *stack, bool *ret, struct err *e
 
 static int tasks_wait(struct cli *c, const char *stack, struct err *e)
 {
+	auto_wait w = {0};
 	bool left = true;
 	int rc = 0;
 
-	while (rc == 0 && left) {
+	while (rc == 0 && left && wait_next(&w))
 		rc = tasks_left(c, stack, &left, e);
-		if (rc == 0 && left)
-			(void)poll(NULL, 0, PROGRESS_POLL_MS);
-	}
 	return rc;
 }
 

@@ -2,7 +2,6 @@
  * `backup enable`, `password`, `disable`, `status`, `check`, `ls`, `run` and `restore`.
  */
 #include <inttypes.h>
-#include <poll.h>
 #include <unistd.h>
 
 #include "base/str.h"
@@ -14,6 +13,7 @@
 #include "cli/swarm/backup_access.h"
 #include "cli/swarm/backup_images.h"
 #include "cli/text.h"
+#include "cli/wait.h"
 #include "model/wire/backup_api.h"
 
 static int repository_get(struct cli *c, struct repository_view *ret, struct err *e)
@@ -29,18 +29,18 @@ static int repository_get(struct cli *c, struct repository_view *ret, struct err
 /* Waits for the leader's backup of the swarm's state, without which nothing can be rebuilt. */
 static int state_await(struct cli *c, struct repository_view *v, struct err *e)
 {
-	int64_t outage = 0, ended = -1;
-	int rc, runs = 0;
+	auto_wait w = {.c = c};
+	int64_t ended = -1;
+	int rc = 0, runs = 0;
 
 	/* Other slots' backups may keep it pending, but the second run from now is enough. */
-	for (;;) {
+	while (wait_next(&w)) {
 		rc = repository_get(c, v, e);
-		if (progress_outage_wait(c, &outage, rc, e))
+		if (wait_retries(&w, rc, e))
 			continue;
 		if (rc < 0 || !v->state_pending || (v->r.state.ended != ended && runs++ == 2))
 			break;
 		ended = v->r.state.ended;
-		(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
 	if (rc == 0 && v->r.state.error)
 		return err_set(e, -EIO, "the leader cannot back up the swarm's state: %s",
@@ -66,7 +66,7 @@ static int superseded_await(struct cli *c, struct repository_view *v, struct err
 {
 	const struct repository_keys *keys = &v->r.keys;
 	auto_buf ids = CALL_PATH;
-	int64_t outage = 0;
+	auto_wait w = {.c = c};
 	int rc = 0;
 
 	if (keys->superseded.n)
@@ -74,12 +74,10 @@ static int superseded_await(struct cli *c, struct repository_view *v, struct err
 			"Removing the old password's keys, once no backup uses the repository.\n",
 			c->out);
 	(void)fflush(c->out);
-	while (rc == 0 && keys->superseded.n && !keys->error && !keys->fault && !v->r.state.error) {
-		(void)poll(NULL, 0, PROGRESS_POLL_MS);
-		do
-			rc = repository_get(c, v, e);
-		while (progress_outage_wait(c, &outage, rc, e));
-	}
+	while ((wait_retries(&w, rc, e) || (rc == 0 && keys->superseded.n && !keys->error &&
+					    !keys->fault && !v->r.state.error)) &&
+	       wait_next(&w))
+		rc = repository_get(c, v, e);
 	if (rc < 0 || !keys->superseded.n)
 		return rc;
 	STRS_EACH (id, &keys->superseded)

@@ -9,7 +9,6 @@
  * With --move-data, the command itself first moves the node's sticky slots, one at a time.
  */
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -23,6 +22,7 @@
 #include "cli/swarm/proxy.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "cli/wait.h"
 #include "model/problem/reason.h"
 
 #define TIMEOUT_NS (600 * NS_PER_SEC)
@@ -300,9 +300,10 @@ static int dns_records_poll(struct drain *d, const char *name, struct err *e)
 
 static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct err *e)
 {
-	int64_t began = clock_mono_ns(), outage = 0;
+	int64_t began = clock_mono_ns();
+	auto_wait w = {.c = d->c}; /* its own timeout would also end the retries of an outage */
 
-	for (;;) {
+	while (wait_next(&w)) {
 		bool up = timeout && clock_mono_ns() - began >= timeout;
 		int rc = drain_poll(d, true, e);
 
@@ -310,7 +311,7 @@ static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct
 			rc = dns_records_poll(d, name, e);
 		if (rc == 0 && !drain_count(d, DEPARTURE_OPEN))
 			rc = last_copies_poll(d, up, e);
-		if (progress_outage_wait(d->c, &outage, rc, e))
+		if (wait_retries(&w, rc, e))
 			continue;
 		if (rc < 0)
 			return rc;
@@ -327,7 +328,6 @@ static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct
 				"see `shoal status`",
 				name);
 		}
-		(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
 	if (drain_count(d, DEPARTURE_FAILED))
 		return err_set(e, -EBUSY,

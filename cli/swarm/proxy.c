@@ -12,10 +12,10 @@
 #include "cli/env_file.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "cli/wait.h"
 #include "model/proxy/acme_names.h"
 #include "model/swarm/proxy.h"
 
-#define POLL_MS 100
 #define START_WAIT_MS 30000
 
 int proxy_fetch(struct cli *c, const char *route, json_t **ret, struct err *e)
@@ -168,15 +168,16 @@ size_t proxy_nodes_count_serving(const json_t *nodes)
 
 static int nodes_await(struct cli *c, json_t **ret, struct err *e)
 {
-	uint64_t end_ms = clock_mono_ms() + START_WAIT_MS;
+	auto_wait w = {.pause_ms = WAIT_SHORT_PAUSE_MS, .timeout_ms = START_WAIT_MS};
 
-	while (proxy_fetch(c, "/proxy/nodes", ret, e) == 0) {
-		if (proxy_nodes_count(*ret, "starting") == 0 || clock_mono_ms() >= end_ms)
-			return 0;
+	while (wait_next(&w)) {
 		json_decref(TAKE_PTR(*ret));
-		(void)usleep(POLL_MS * 1000);
+		if (proxy_fetch(c, "/proxy/nodes", ret, e) < 0)
+			return err_wrap(e, "the proxy is enabled, but its state is unknown");
+		if (proxy_nodes_count(*ret, "starting") == 0)
+			break;
 	}
-	return err_wrap(e, "the proxy is enabled, but its state is unknown");
+	return 0;
 }
 
 static void node_report(FILE *out, const json_t *node)

@@ -4,20 +4,17 @@
  * A rotation has two phases. First every node gets a certificate from the new issuer, and then
  * every node trusts the new root. The managers carry it out, so it continues if this command exits.
  */
-#include <poll.h>
-#include <signal.h>
 #include <string.h>
 
 #include "base/crypt/crypto.h"
-#include "base/limits/client.h"
 #include "base/limits/daemon.h"
 #include "cli/call.h"
 #include "cli/message.h"
 #include "cli/swarm/swarm_spec.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "cli/wait.h"
 
-#define POLL_MS 200
 #define PROGRESS_LINES 3 /* of the block that a terminal shows */
 
 struct rotation {
@@ -25,13 +22,6 @@ struct rotation {
 	char *shown;          /* the last progress that was printed */
 	struct strs reported; /* the nodes that were reported as down */
 };
-
-static volatile sig_atomic_t rotation_interrupted;
-
-static void rotation_on_interrupt(int number)
-{
-	rotation_interrupted = 1;
-}
 
 static int ca_flags_check(const struct flags *f, struct err *e)
 {
@@ -164,21 +154,17 @@ static int rotation_poll(struct cli *c, struct rotation *r, struct err *e)
 static int rotation_wait(struct cli *c, bool quiet, struct err *e)
 {
 	struct rotation r = {.terminal = isatty(fileno(c->out))};
-	struct sigaction action = {.sa_handler = rotation_on_interrupt, .sa_flags = SA_RESETHAND};
-	uint64_t answered_ms = clock_mono_ms();
+	auto_wait w = {.c = c, .interruptible = true, .quiet_outage = true};
 	int rc = 0;
 
-	(void)sigaction(SIGINT, &action, NULL);
-	while (!rotation_interrupted && (rc = rotation_poll(c, quiet ? NULL : &r, e)) != 1) {
-		if (rc == 0)
-			answered_ms = clock_mono_ms();
-		else if (rc != -EAGAIN || clock_mono_ms() - answered_ms > LIMIT_ROTATION_OUTAGE_MS)
+	while (wait_next(&w)) {
+		rc = rotation_poll(c, quiet ? NULL : &r, e);
+		if (!wait_retries(&w, rc, e) && rc != 0)
 			break;
-		(void)poll(NULL, 0, POLL_MS);
 	}
 	free(r.shown);
 	strs_done(&r.reported);
-	if (rc != 1 && rotation_interrupted) {
+	if (w.interrupted) {
 		cli_message(c, "Operation continuing in background. 'shoal info' shows when "
 			       "it has finished.");
 		return 0;

@@ -15,9 +15,9 @@
 #include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/views.h"
+#include "cli/wait.h"
 
 #define KEY_BYTES 32
-#define POLL_MS 100
 #define WAIT_MS (3 * LIMIT_WEBHOOK_TIMEOUT * LIMIT_WEBHOOK_PERIOD_MS)
 
 /* Reads the key from `file`, or generates one if `file` is NULL. */
@@ -51,7 +51,9 @@ static int webhook_send(struct cli *c, const char *path, const struct buf *key, 
 /* Waits for the result of the message with which the leader announces a new webhook. */
 static int webhook_await(struct cli *c, const char *path, struct err *e)
 {
-	for (int waited = 0; waited < WAIT_MS; waited += POLL_MS) {
+	auto_wait loop = {.pause_ms = WAIT_SHORT_PAUSE_MS, .timeout_ms = (uint64_t)WAIT_MS};
+
+	while (wait_next(&loop)) {
 		json_auto_t *w = NULL;
 
 		if (call_json(c, path, 0, &w, e) < 0)
@@ -60,7 +62,6 @@ static int webhook_await(struct cli *c, const char *path, struct err *e)
 			return err_set(e, -EIO, "%s", view_text(w, "Error"));
 		if (*view_text(w, "DeliveredAt"))
 			return 0;
-		(void)usleep(POLL_MS * 1000);
 	}
 	return err_set(e, -ETIMEDOUT, "there is no result yet; see `shoal webhook inspect`");
 }

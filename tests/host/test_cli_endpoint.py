@@ -26,7 +26,7 @@ pytestmark = [*needs.SHOAL, pytest.mark.slow]
 TOKEN = "SHLTKN-1-" + "a" * 25 + "-" + "b" * 50
 HEADERS_MAX = 16 << 10  # LIMIT_CLIENT_HEADERS
 HANDSHAKE_S = 30  # LIMIT_CLIENT_HANDSHAKE_MS
-OUTAGE_S = 60  # LIMIT_ROTATION_OUTAGE_MS
+OUTAGE_S = 60  # LIMIT_PROGRESS_OUTAGE_S
 DATA = bytes(range(251)) * 20_000
 
 

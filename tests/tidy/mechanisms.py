@@ -15,6 +15,8 @@ MECHANISMS = [
     (r"\bcurl_easy_init\b", ("base/libcurl", "runtime/registry/http", "runtime/registry/download"),
      "a struct http_fetch, with engine_fetch() or registry_fetch()"),
     (r"\bnet_dial_socket\b", ("net/kernel/dial", "agent/engine/container_get"), "agent/engine/container_get.h"),
+    (r"\bpoll\(NULL\b|\b(?:u|nano)?sleep\(", ("cli/wait", "cli/service/port_forward", *(set(FLOORS) - {"cli"})),
+     "cli/wait.h"),
 ]
 
 

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_parse.h"
+#include "cli/wait.h"
 #include "unit/test.h"
 
 static bool active(const char *node, void *data)
@@ -389,16 +390,36 @@ static void an_outage_is_waited_for_until_its_limit(void **state)
 {
 	struct cli c = {.err = stderr};
 	struct err e = ERR_INIT;
-	int64_t since = clock_mono_ns();
+	auto_wait w = {.c = &c};
 
 	(void)err_set(&e, -ENOENT, "cannot connect to shoald");
-	assert_true(progress_outage_wait(&c, &since, e.code, &e));
-	since -= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC;
-	assert_false(progress_outage_wait(&c, &since, e.code, &e));
-	since = clock_mono_ns();
+	assert_true(wait_retries(&w, e.code, &e));
+	assert_true(wait_retries(&w, e.code, &e));
+	w.outage_ms -= LIMIT_PROGRESS_OUTAGE_S * UINT64_C(1000);
+	assert_false(wait_retries(&w, e.code, &e));
+	w.outage_ms = clock_mono_ms();
 	c.failed_status = 404;
 	(void)err_set(&e, -ENOENT, "Error response from daemon: service web not found");
-	assert_false(progress_outage_wait(&c, &since, e.code, &e));
+	assert_false(wait_retries(&w, e.code, &e));
+}
+
+static void a_wait_ends_after_its_timeout_or_an_interrupt(void **state)
+{
+	auto_wait timed = {.pause_ms = 1, .timeout_ms = 3600000};
+	struct wait stopped = {.pause_ms = 3600000, .interruptible = true};
+	struct sigaction action;
+
+	assert_true(wait_next(&timed) && wait_next(&timed));
+	timed.begun_ms -= timed.timeout_ms;
+	assert_false(wait_next(&timed) || timed.interrupted);
+
+	assert_int_equal(sigaction(SIGINT, NULL, &action), 0);
+	assert_true(wait_next(&stopped));
+	assert_int_equal(raise(SIGINT), 0);
+	assert_false(wait_next(&stopped));
+	assert_true(stopped.interrupted);
+	wait_done(&stopped);
+	assert_true(signal(SIGINT, action.sa_handler) == action.sa_handler);
 }
 
 int main(void)
@@ -414,6 +435,7 @@ int main(void)
 		TEST(updates),
 		TEST(quoted_output_is_bounded_and_harmless),
 		TEST(an_outage_is_waited_for_until_its_limit),
+		TEST(a_wait_ends_after_its_timeout_or_an_interrupt),
 		TEST(values),
 		TEST(tables),
 		TEST(a_job_is_complete_although_its_task_was_told_to_stop),
