@@ -26,7 +26,6 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_RECONCILE] = "reconcile",
 	[TIMER_RESTIC_LOCK] = "restic-lock",
 	[TIMER_RESTIC_STALL] = "restic-stall",
-	[TIMER_RETENTION_HOUR] = "retention-hour",
 	[TIMER_SHIPPED_COPIES] = "shipped-copies",
 	[TIMER_SHIPPED_IDLE] = "shipped-idle",
 	[TIMER_SPARES] = "spares",

@@ -41,7 +41,6 @@ enum timer_id {
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
 	TIMER_RESTIC_LOCK,     /* time for which restic waits for a locked repository */
 	TIMER_RESTIC_STALL,    /* time without progress after which restic is killed */
-	TIMER_RETENTION_HOUR,  /* one hour of the delay of a shorter retention */
 	TIMER_SHIPPED_COPIES,  /* time for which a deployment waits for copies of its files */
 	TIMER_SHIPPED_IDLE,    /* time after which shipped files that nothing needs are removed */
 	TIMER_SPARES,          /* time after a container's start for which spares are kept */

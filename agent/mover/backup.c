@@ -415,6 +415,9 @@ static void backup_save(struct backup *b)
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
 	if (o->stack_life)
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_LIFE "%" PRIu64, o->stack_life);
+	if (o->retention_start)
+		*LIST_ADD(&args) =
+			xasprintf("--tag=" RESTIC_TAG_RETENTION "%" PRIu64, o->retention_start);
 	if (volumes_count_paths(&o->volumes))
 		*LIST_ADD(&args) = host_paths_tag_argument(b->w.x->engine, o);
 	if (o->by_default)

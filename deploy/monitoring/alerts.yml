@@ -119,7 +119,7 @@ groups:
       - alert: ShoalDataAtRisk # An overdue backup is a critical problem.
         expr: >-
           max by (job, code, name, stack) (last_over_time(shoal_problem{severity="warning",
-          code=~"backup-.*|verification-.*|image-not-saved|repository-failing|retention-delayed|snapshot-.*|standby-.*|failover-.*"}[1m]))
+          code=~"backup-.*|verification-.*|image-not-saved|repository-failing|snapshot-.*|standby-.*|failover-.*"}[1m]))
         for: 30m
         labels: {severity: warning}
         annotations:

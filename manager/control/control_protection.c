@@ -3,7 +3,6 @@
  */
 #include "manager/control/control_protection.h"
 
-#include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/access/access.h"
@@ -280,10 +279,11 @@ static void weakening_warn(const struct strmap *from, const struct service *s, b
 			effect = xstrdup(
 				"; Shoal removes no snapshots while the repository is append-only");
 		else if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
-			effect = s->retention_delay
-					 ? xasprintf("; its snapshots are kept for %u more days",
-						     LIMIT_RETENTION_DELAY_H / 24)
-					 : xstrdup("; older snapshots are removed from now on");
+			effect = xstrdup(
+				s->retention_start
+					? "; it applies only to new snapshots, because only "
+					  "an admin can shorten the retention of existing ones"
+					: "; older snapshots are removed from now on");
 		*LIST_ADD(warnings) =
 			xasprintf("the volumes of service %s lose protection: the label %s %s%s",
 				  s->spec.name, l->name, how, str_or_empty(effect));
@@ -340,71 +340,23 @@ void control_protection_changed(struct control *c, const struct service *old, st
 				bool rollback)
 {
 	const struct strmap *before = old ? &old->spec.labels : &(struct strmap){0};
-	const struct retention_delay *was = old ? old->retention_delay : NULL;
 	const struct swarm_repository *repository = store_repository(c->view);
 	bool append_only = repository && repository_is_append_only(repository);
 
-	retention_delay_update(&s->retention_delay, old, s,
+	retention_start_update(c->view, &s->retention_start, old, s,
 			       !rollback && !c->commit && !access_is_scoped(c->token));
-	/* An admin's change also puts into force what has waited. */
-	if (was && !append_only && !s->retention_delay &&
-	    retention_is_shorter(&was->before, &s->spec.labels) &&
-	    !retention_is_shorter(before, &s->spec.labels))
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("the shorter retention of service %s is no longer delayed: older "
-				  "snapshots are removed from now on",
-				  s->spec.name);
+	/* If the admin's retention is shorter, weakening_warn() describes the same effect. */
+	if (old && old->retention_start && !s->retention_start && !append_only &&
+	    service_wants_backups(s) && !retention_is_shorter(before, &s->spec.labels))
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"the retention of service %s now applies to all of its snapshots, "
+			"also to any from before a token or a commit had set it",
+			s->spec.name);
 	if (old && labels_are_weaker(before, &s->spec.labels) &&
 	    (labels_protect_volumes(before) || store_slot_data_next(c->view, old->o.id, NULL)))
 		weakening_warn(before, s, append_only, &c->answer->warnings);
-	if (old && s->retention_delay && retention_is_shorter(before, &s->spec.labels) &&
-	    control_feature_need(c, FEATURE_KEEP_DELAY, "", NULL) < 0)
-		strs_add(&c->answer->warnings,
-			 "a manager runs an older version of Shoal, and would apply the shorter "
-			 "retention at once if it became the leader: upgrade it");
 	if (old || c->stack || !mounts_local_volume(&s->spec.task))
 		return;
 	predecessors_warn(c, &s->spec, BACKUP_LABEL);
 	predecessors_warn(c, &s->spec, STANDBY_LABEL);
-}
-
-/* ---- The leader's requests about delays ---- */
-
-int control_retention_found(struct control *c, const struct control_request *r, struct err *e)
-{
-	const struct service *old = store_service(c->view, str_or_empty(r->id));
-	struct service *s;
-
-	if (!old || !old->retention_delay || old->retention_delay->hours ||
-	    old->spec_version != r->version)
-		return err_set(e, -ESTALE, "service %s has changed meanwhile", str_or_empty(r->id));
-	s = object_clone(&old->o);
-	if (r->force) {
-		retention_delay_begin(s->retention_delay);
-		(void)control_feature_need(c, FEATURE_KEEP_DELAY, "", NULL);
-	} else {
-		table_free(&retention_delay_table, TAKE_PTR(s->retention_delay));
-	}
-	changes_update(c->out, &old->o, &s->o, c->now_ns);
-	return 0;
-}
-
-/* The services that do not fit into the entry wait an hour longer. */
-int control_retention_hour(struct control *c, const struct control_request *r, struct err *e)
-{
-	const struct service *old;
-	struct store_search w;
-
-	retention_delayed_start(&w, c->view);
-	while (changes_fit(c->out) && (old = retention_delayed_next(&w))) {
-		struct service *s;
-
-		if (!old->retention_delay->hours)
-			continue;
-		s = object_clone(&old->o);
-		if (!--s->retention_delay->hours)
-			table_free(&retention_delay_table, TAKE_PTR(s->retention_delay));
-		changes_update(c->out, &old->o, &s->o, c->now_ns);
-	}
-	return 0;
 }

@@ -1,7 +1,7 @@
 /*
  * What backups and standby copies add to requests for services: checks, the protection that a
- * rollback or a deployment keeps, warnings about weaker labels, and the delay of a shorter
- * retention.
+ * rollback or a deployment keeps, warnings about weaker labels, and the snapshots to which a
+ * retention applies.
  */
 #pragma once
 
@@ -26,7 +26,7 @@ void control_protection_keep(const struct service *from, struct service_spec *to
 void control_protection_redeploy(struct control *c, const struct service *s,
 				 const struct control_request *r, struct service_spec *spec);
 /*
- * Updates the delay of the retention of `s`, and warns about labels that are weaker than those of
+ * Updates the start of the retention of `s`, and warns about labels that are weaker than those of
  * `old`, which is NULL for a new service.
  */
 void control_protection_changed(struct control *c, const struct service *old, struct service *s,
@@ -34,7 +34,3 @@ void control_protection_changed(struct control *c, const struct service *old, st
 /* Warns if a service in `view` uses a volume of the `removed` one, and none protects it as well. */
 void control_protection_removed_warn(const struct store *view, const struct access_token *token,
 				     const struct service_spec *removed, struct strs *warnings);
-
-/* The builders of CONTROL_RETENTION_FOUND and CONTROL_RETENTION_HOUR. */
-int control_retention_found(struct control *c, const struct control_request *r, struct err *e);
-int control_retention_hour(struct control *c, const struct control_request *r, struct err *e);

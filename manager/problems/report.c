@@ -201,11 +201,6 @@ static const struct {
 	[PROBLEM_REPOSITORY_FAILING] =
 		{"repository-failing",
 		 "Shoal tries again. `shoal backup check` examines the repository.", false},
-	[PROBLEM_RETENTION_DELAYED] = {"retention-delayed",
-				       "To keep the snapshots, restore the earlier labels. To "
-				       "remove them sooner, an admin changes " BACKUP_KEEP_LABEL
-				       ", if only from 5 to last=5.",
-				       false},
 	[PROBLEM_REPOSITORY_KEY_CHANGED] =
 		{"repository-key-changed",
 		 "Delete any damaged file from keys/ in the repository. Then run `shoal backup "

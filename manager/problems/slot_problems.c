@@ -19,7 +19,6 @@
 #include "manager/rules/repository_check.h"
 #include "manager/rules/snapshot_doubts.h"
 #include "model/service/service_data.h"
-#include "model/swarm/retention_delay.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -305,29 +304,6 @@ static void slot_check(void *arg, const struct slot_view *v)
 		}
 }
 
-static void retention_check(const struct service *svc, const struct problem_sink *sink)
-{
-	const struct retention_delay *d = svc->retention_delay;
-	struct problem_draft draft = {.code = PROBLEM_RETENTION_DELAYED, .object = &svc->o};
-	auto_free char *cause = NULL, *message = NULL;
-	uint32_t hours = MIN_OF(d->hours, LIMIT_RETENTION_DELAY_H);
-
-	if (d->before.n)
-		cause = xasprintf("A token or a commit has shortened its retention, which was "
-				  "\"%.80s\" with the schedule \"%.80s\"",
-				  label_text(&d->before, BACKUP_KEEP_LABEL),
-				  strmap_get(&d->before, BACKUP_LABEL)
-					  ? strmap_get(&d->before, BACKUP_LABEL)
-					  : "@daily");
-	else
-		cause = xstrdup("A token, a commit or a rollback has turned on its backups, and it "
-				"has earlier snapshots");
-	draft.message = message = xasprintf(
-		"%s. In %u h, Shoal begins to remove the snapshots that \"%.80s\" does not keep.",
-		cause, hours, label_text(&svc->spec.labels, BACKUP_KEEP_LABEL));
-	problem_report(sink, &draft, "%s may soon lose old snapshots", svc->spec.name);
-}
-
 /* Returns the path of an unnamed volume that has files, but does not count as data, or NULL. */
 static const char *uncounted_path_find(const struct store *s, const struct service *svc,
 				       unsigned *visits)
@@ -391,9 +367,6 @@ void slot_problems(const struct store *s, const struct service *svc, int64_t now
 {
 	struct slot_survey x = {.store = s, .svc = svc, .sink = sink};
 
-	if (svc->retention_delay && svc->retention_delay->hours && store_repository(s) &&
-	    !repository_is_append_only(store_repository(s)) && service_wants_backups(svc))
-		retention_check(svc, sink);
 	if (store_repository_is_writable(s))
 		slotless_data_check(s, svc, visits, sink);
 	if (svc->sticky)

@@ -6,6 +6,8 @@
 #include "base/str.h"
 #include "manager/rules/image_backups.h"
 #include "manager/rules/slot_protection.h"
+#include "model/swarm/retention_start.h"
+#include "model/swarm/service.h"
 #include "model/swarm/snapshot_retention.h"
 #include "model/swarm/verification.h"
 
@@ -57,6 +59,7 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 	*p = (struct forget_plan){.swarm = xstrdup(store_cluster(s)->o.id), .now_ns = now_ns};
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(d);
+		const struct service *svc = store_service(s, d->service);
 		const char *latest = d->backup ? d->backup->snapshot : NULL;
 
 		if (op && op->snapshot)
@@ -68,16 +71,16 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 		if (!latest)
 			continue;
 		strs_add(&p->spared, latest);
-		if (strs_has(snapshots, latest) &&
-		    maintenance_retention(store_service(s, d->service), &keep))
-			*LIST_ADD(&p->slots) = (struct forget_slot){
-				xstrdup(latest),
-				xstrdup(d->service_name),
-				xstrdup(d->stack),
-				d->slot,
-				keep,
-				stack_tenure_latest(s, d->stack),
-				service_has_default_backups(store_service(s, d->service))};
+		if (strs_has(snapshots, latest) && maintenance_retention(svc, &keep))
+			*LIST_ADD(&p->slots) =
+				(struct forget_slot){xstrdup(latest),
+						     xstrdup(d->service_name),
+						     xstrdup(d->stack),
+						     d->slot,
+						     keep,
+						     stack_tenure_latest(s, d->stack),
+						     service_has_default_backups(svc),
+						     retention_start_number(svc->retention_start)};
 	}
 	ids_sort(&p->spared);
 	plan_images_read(p, s);
@@ -137,6 +140,13 @@ static int series_order(const void *left, const void *right)
 	return order ? order : (a > b) - (a < b);
 }
 
+/* Returns whether the slot's retention may remove this snapshot of its history. */
+static bool retention_applies(const struct forget_slot *slot, const struct restic_snapshot *s)
+{
+	return stack_tenure_includes(&slot->tenure, s) && (!slot->by_default || s->by_default) &&
+	       (!slot->retention_start || s->retention_start == slot->retention_start);
+}
+
 /* Applies the retention to each series of one history. */
 static void history_forget(const struct forget_plan *p, const struct restic_snapshot **v,
 			   size_t all, const struct forget_slot *slot, struct strs *ret)
@@ -145,8 +155,7 @@ static void history_forget(const struct forget_plan *p, const struct restic_snap
 	size_t n = 0;
 
 	for (size_t i = 0; i < all; i++)
-		if (stack_tenure_includes(&slot->tenure, v[i]) &&
-		    (v[i]->by_default || !slot->by_default))
+		if (retention_applies(slot, v[i]))
 			v[n++] = v[i];
 	for (size_t first = 0, end = 0; first < n; first = end) {
 		while (end < n && str_same(v[first]->series, v[end]->series))

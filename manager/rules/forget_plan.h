@@ -15,8 +15,9 @@ struct forget_slot {
 	uint64_t slot;
 	struct retention keep;
 	struct stack_tenure tenure; /* snapshots outside it may be another team's, and stay */
-	bool by_default; /* no label asks for the retention, so it spares what was taken otherwise
-			  */
+	/* If these are set, the retention removes only snapshots with the corresponding tags. */
+	bool by_default;
+	uint64_t retention_start;
 };
 
 struct forget_plan {

@@ -55,7 +55,7 @@ bool maintenance_keys_are_due(const struct swarm_repository *r)
 
 bool maintenance_retention(const struct service *svc, struct retention *ret)
 {
-	return svc && !svc->pending_delete && !svc->retention_delay && service_wants_backups(svc) &&
+	return svc && !svc->pending_delete && service_wants_backups(svc) &&
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 

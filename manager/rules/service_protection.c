@@ -1,14 +1,14 @@
 /*
- * Keeping protection across rollbacks, and delaying a shorter retention. See service_protection.h.
+ * Keeps protection across rollbacks, and snapshots across new retentions. See service_protection.h.
  */
 #include "manager/rules/service_protection.h"
 
-#include "base/limits/swarm/repository.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/rules/slot_paths.h"
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_life.h"
 #include "model/service/service_data.h"
 #include "model/swarm/deployment.h"
 #include "model/value/backup_labels.h"
@@ -64,61 +64,36 @@ bool services_share_volume(const struct service_spec *a, const struct service_sp
 	return false;
 }
 
-/* ---- Delays ---- */
+/* ---- The start of a retention ---- */
 
-/* The leader counts the hours of all delays together, so the first one may be incomplete. */
-void retention_delay_begin(struct retention_delay *d)
-{
-	d->hours = LIMIT_RETENTION_DELAY_H + 1;
-}
-
-/* Returns whether the labels, which have backups, need the delay `d` no longer. */
-static bool delay_is_over(const struct retention_delay *d, const struct strmap *old,
-			  const struct strmap *labels, bool by_admin)
-{
-	if (by_admin &&
-	    !str_same(strmap_get(old, BACKUP_KEEP_LABEL), strmap_get(labels, BACKUP_KEEP_LABEL)))
-		return true;
-	return d->before.n && !retention_is_shorter(&d->before, labels);
-}
-
-/* A service's tasks may yet report unnamed volumes, to which its labels would then apply. */
+/*
+ * Returns whether the service, which may be NULL, has a retention. Labels for backups count even if
+ * it has no data yet, because a task may later report an unnamed volume.
+ */
 static bool service_may_expire_snapshots(const struct service *svc)
 {
 	return svc && (service_wants_backups(svc) || labels_configure_backups(&svc->spec.labels));
 }
 
-void retention_delay_update(struct retention_delay **delay, const struct service *before,
-			    const struct service *after, bool by_admin)
+void retention_start_update(const struct store *s, struct retention_start **start,
+			    const struct service *before, const struct service *after,
+			    bool by_admin)
 {
-	bool had = service_may_expire_snapshots(before), has = service_may_expire_snapshots(after);
-	const struct strmap *old = had ? &before->spec.labels : NULL, *labels = &after->spec.labels;
-	struct retention_delay *d = *delay;
+	bool has = service_may_expire_snapshots(after);
+	const struct strmap *labels = &after->spec.labels;
 
-	if (!had || !has || (d && delay_is_over(d, old, labels, by_admin))) {
-		table_free(&retention_delay_table, d);
-		/* Such a delay begins only if the leader finds earlier snapshots. */
-		*delay = has && !had && !by_admin ? xcalloc(1, sizeof **delay) : NULL;
-		return;
+	/* A service that turns on backups may find snapshots of any earlier retention. */
+	if (has && service_may_expire_snapshots(before)) {
+		const struct strmap *old = &before->spec.labels;
+		bool relabelled = !str_same(strmap_get(old, BACKUP_KEEP_LABEL),
+					    strmap_get(labels, BACKUP_KEEP_LABEL));
+
+		if (by_admin ? !relabelled : !retention_is_shorter(old, labels))
+			return;
 	}
-	if (by_admin || !retention_is_shorter(old, labels))
+	table_free(&retention_start_table, TAKE_PTR(*start));
+	if (!has || by_admin)
 		return;
-	if (!d) {
-		d = *delay = xcalloc(1, sizeof *d);
-		if (strmap_get(old, BACKUP_LABEL))
-			strmap_set(&d->before, BACKUP_LABEL, strmap_get(old, BACKUP_LABEL));
-		strmap_set(&d->before, BACKUP_KEEP_LABEL, label_text(old, BACKUP_KEEP_LABEL));
-	}
-	if (d->before.n || d->hours)
-		retention_delay_begin(d);
-}
-
-void retention_delayed_start(struct store_search *w, const struct store *s)
-{
-	store_search_start(w, s, store_range_all(KIND_SERVICE, INDEX_DELAYED));
-}
-
-const struct service *retention_delayed_next(struct store_search *w)
-{
-	return store_search_next(w);
+	*start = xcalloc(1, sizeof **start);
+	(*start)->number = stack_life_next(s); /* no earlier change has had this number */
 }

@@ -1,13 +1,13 @@
 /*
  * The rules that keep a change of a service from weakening the protection of its volumes.
  *
- * A retention is *delayed* while the service has a struct retention_delay: none of its snapshots
- * is removed. See "Protection" in docs/design/volumes.md.
+ * A rollback keeps the stronger labels, and only an admin can shorten the retention of snapshots
+ * that exist. See "Protection" in README.md.
  */
 #pragma once
 
-#include "manager/store/store_index.h"
-#include "model/swarm/retention_delay.h"
+#include "manager/store/store.h"
+#include "model/swarm/retention_start.h"
 #include "model/swarm/service.h"
 
 /* Returns whether `to`, as the spec of `svc`, has data for backups or a standby copy. */
@@ -22,14 +22,9 @@ bool service_protection_keep(const struct service *from, struct service_spec *to
 bool services_share_volume(const struct service_spec *a, const struct service_spec *b);
 
 /*
- * Begins, restarts or ends a service's `delay` when it changes from `before`, which is NULL
- * for a new service. `by_admin` is false for a scoped token, a commit and any rollback.
+ * Sets or clears the `start` of a service's retention when the service changes from `before`, which
+ * is NULL for a new one. `by_admin` is false for a scoped token, a commit and any rollback.
  */
-void retention_delay_update(struct retention_delay **delay, const struct service *before,
-			    const struct service *after, bool by_admin);
-/* Makes the delay last its full time from now. */
-void retention_delay_begin(struct retention_delay *d);
-/* Starts a search for retention_delayed_next(). */
-void retention_delayed_start(struct store_search *w, const struct store *s);
-/* Returns the next service whose retention is delayed, or NULL. */
-const struct service *retention_delayed_next(struct store_search *w);
+void retention_start_update(const struct store *s, struct retention_start **start,
+			    const struct service *before, const struct service *after,
+			    bool by_admin);

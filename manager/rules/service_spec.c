@@ -391,7 +391,7 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	canary_labels_keep(s, to);
 	(void)service_protection_keep(s, to);
 	port_restrictions_keep(s, to);
-	retention_delay_update(&s->retention_delay, s,
+	retention_start_update(view, &s->retention_start, s,
 			       &(struct service){.spec = *to, .facts = s->facts}, false);
 	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);

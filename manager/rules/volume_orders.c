@@ -8,6 +8,7 @@
 #include "manager/rules/slot_protection.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/verification_order.h"
+#include "model/swarm/retention_start.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -287,6 +288,7 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	o->by_default = service_has_default_backups(x->svc);
 	o->renews = b->renews;
 	o->stack_life = x->svc->stack_life;
+	o->retention_start = retention_start_number(x->svc->retention_start);
 	repository_add(x);
 }
 

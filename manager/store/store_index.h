@@ -38,7 +38,6 @@ enum store_index {
 	INDEX_ROUTE,        /* services, by the hosts and path of their route */
 	INDEX_ROUTE_SECRET, /* services, by the name of their route's secret */
 	INDEX_STICKY,       /* services that have sticky placement */
-	INDEX_DELAYED,      /* services whose retention of backups is delayed */
 };
 
 /* A plain value that refers to nothing else. */

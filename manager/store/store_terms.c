@@ -256,8 +256,6 @@ static void service_terms(const struct service *s, struct store_terms *ret)
 	}
 	if (s->sticky)
 		term_add(ret, store_range_all(KIND_SERVICE, INDEX_STICKY));
-	if (s->retention_delay)
-		term_add(ret, store_range_all(KIND_SERVICE, INDEX_DELAYED));
 	affinity_terms(&s->spec, ret);
 	route_terms(&s->spec, ret);
 	if (has_upper_case(str_or_empty(s->spec.name)))

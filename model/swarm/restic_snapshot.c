@@ -70,9 +70,9 @@ static uint64_t tag_number(const struct listed *l, const char *prefix)
 
 static bool tag_names_series(const char *tag)
 {
-	static const char *const others[] = {RESTIC_TAG_SEQUENCE, RESTIC_TAG_UPTIME,
-					     RESTIC_TAG_LIFE,     RESTIC_TAG_ORIGIN,
-					     RESTIC_TAG_REBUILT,  RESTIC_TAG_DEFAULT};
+	static const char *const others[] = {
+		RESTIC_TAG_SEQUENCE, RESTIC_TAG_UPTIME,  RESTIC_TAG_LIFE,     RESTIC_TAG_ORIGIN,
+		RESTIC_TAG_REBUILT,  RESTIC_TAG_DEFAULT, RESTIC_TAG_RETENTION};
 
 	for (size_t i = 0; i < ARRAY_LEN(others); i++)
 		if (str_has_prefix(tag, others[i]))
@@ -91,6 +91,7 @@ static void series_read(struct restic_snapshot *s, struct listed *l)
 	s->numbered = s->sequence;
 	s->by_default = strs_has(&l->tags, RESTIC_TAG_DEFAULT);
 	s->life = tag_number(l, RESTIC_TAG_LIFE);
+	s->retention_start = tag_number(l, RESTIC_TAG_RETENTION);
 	s->origin = consists_of(origin, NAME_CHARACTERS) ? xstrdup(origin) : NULL;
 	s->rebuilt = (int64_t)MIN_OF(tag_number(l, RESTIC_TAG_REBUILT), SECONDS_MAX) * NS_PER_SEC;
 	if (strspn(uptime, "0123456789abcdef") == BOOT_DIGITS && uptime[BOOT_DIGITS] == '-' &&

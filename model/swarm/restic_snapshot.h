@@ -34,6 +34,8 @@
 #define RESTIC_TAG_RENEWAL "renewal"
 /* The life of the slot's stack; see manager/rules/stack_life.h. */
 #define RESTIC_TAG_LIFE "stack-life="
+/* The start of a retention that no admin has chosen; see retention_start.h. */
+#define RESTIC_TAG_RETENTION "retention="
 /* Of a state: the swarm that this one was rebuilt from, and when, in seconds since the epoch. */
 #define RESTIC_TAG_ORIGIN "rebuilt-from="
 #define RESTIC_TAG_REBUILT "rebuilt-at="
@@ -57,9 +59,10 @@ struct restic_snapshot {
 	bool is_state;                   /* otherwise it has a service, a slot and a history */
 	char *service, *stack, *history; /* `stack` may be NULL */
 	uint64_t slot;
-	uint64_t life;   /* 0 without the tag */
-	char *origin;    /* NULL without the tag */
-	int64_t rebuilt; /* 0 without the tag */
+	uint64_t life;            /* 0 without the tag */
+	uint64_t retention_start; /* 0 without the tag */
+	char *origin;             /* NULL without the tag */
+	int64_t rebuilt;          /* 0 without the tag */
 	struct strs volumes;
 	uint64_t sequence; /* its number; without the tag, one derived from its date and parent */
 	bool numbered;     /* it has that tag */

@@ -4,7 +4,7 @@
 #include "model/swarm/service.h"
 
 #include "model/swarm/image_follow.h"
-#include "model/swarm/retention_delay.h"
+#include "model/swarm/retention_start.h"
 #include "model/swarm/version.h"
 
 #include <errno.h>
@@ -271,7 +271,7 @@ static const struct field service_fields[] = {
 	FIELD_U64(T, 72, repeated_version, NULL, 0),
 	FIELD_PTR(T, 90, origin, NULL, 0, version_origin),
 	FIELD_PTR(T, 96, follow, NULL, 0, image_follow),
-	FIELD_PTR(T, 100, retention_delay, NULL, 0, retention_delay),
+	FIELD_PTR(T, 100, retention_start, NULL, 0, retention_start),
 	FIELD_U64(T, 101, stack_life, NULL, 0),
 	FIELD_PTR(T, 102, facts, NULL, 0, mount_facts),
 	FIELD_U64(T, 110, client_run, NULL, 0),

@@ -134,7 +134,7 @@ struct service {
 	struct image_pins previous_images; /* for `previous_spec`, whose template may be deleted */
 	struct version_origin *origin; /* see version.h; NULL if an earlier release created it */
 	struct image_follow *follow; /* see image_follow.h; NULL if it has never followed its tag */
-	struct retention_delay *retention_delay; /* see retention_delay.h; usually NULL */
+	struct retention_start *retention_start; /* see retention_start.h; may be NULL */
 	uint64_t client_run; /* the run of `docker stack deploy` that last sent it, or 0 */
 	uint64_t stack_life; /* see manager/rules/stack_life.h; 0 if it is unknown */
 	struct table_rest *rest;

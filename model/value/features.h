@@ -55,7 +55,6 @@
 #define FEATURE_KEPT_RESTORE 9u   /* restoring a slot from its kept volumes */
 #define FEATURE_FOLLOW_SETUP 9u   /* variables, logins and expiry of a followed stack */
 #define FEATURE_BACKUP_KEYS 9u    /* superseded keys of the backup repository */
-#define FEATURE_KEEP_DELAY 9u     /* a shorter retention of backups that waits */
 #define FEATURE_IMAGE_BACKUPS 9u  /* images in the backup repository */
 #define FEATURE_RESTORE_FROM 9u   /* restoring a slot from another service's snapshot */
 #define FEATURE_REHEARSAL 9u      /* a repository that the swarm only reads */

@@ -46,6 +46,7 @@ static const struct field volume_order_fields[] = {
 	FIELD_BOOL(T, 41, renews, NULL, 0),
 	FIELD_BOOL(T, 75, manual, NULL, 0),
 	FIELD_BOOL(T, 90, by_default, NULL, 0),
+	FIELD_U64(T, 91, retention_start, NULL, 0),
 	FIELD_U64(T, 50, stack_life, NULL, 0),
 	FIELD_PTR(T, 51, foreign, NULL, 0, restore_source),
 	FIELD_PTR(T, 52, verification, NULL, 0, verification_order),

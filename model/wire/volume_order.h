@@ -57,13 +57,14 @@ struct volume_order {
 	char *peer;            /* a node's ID */
 	char *peer_addr;       /* its "IP:PORT", if this node connects */
 	uint64_t interval_ms;
-	uint64_t pause_ms;   /* how long a snapshot may freeze containers */
-	char *command;       /* for `sh -c` in the slot's task, or NULL */
-	bool by_token;       /* the backup gets RESTIC_TAG_BY_TOKEN */
-	bool manual;         /* it gets RESTIC_TAG_MANUAL */
-	bool by_default;     /* it gets RESTIC_TAG_DEFAULT */
-	bool renews;         /* it gets RESTIC_TAG_RENEWAL */
-	uint64_t stack_life; /* for the backup's RESTIC_TAG_LIFE, or 0 */
+	uint64_t pause_ms;        /* how long a snapshot may freeze containers */
+	char *command;            /* for `sh -c` in the slot's task, or NULL */
+	bool by_token;            /* the backup gets RESTIC_TAG_BY_TOKEN */
+	bool manual;              /* it gets RESTIC_TAG_MANUAL */
+	bool by_default;          /* it gets RESTIC_TAG_DEFAULT */
+	bool renews;              /* it gets RESTIC_TAG_RENEWAL */
+	uint64_t stack_life;      /* for the backup's RESTIC_TAG_LIFE, or 0 */
+	uint64_t retention_start; /* for its RESTIC_TAG_RETENTION, or 0 */
 	char *snapshot;
 	struct restore_source *foreign; /* as in struct slot_operation */
 	char *kept;                     /* the name of a kept volume */

@@ -9,7 +9,6 @@
 #include "node/leader/repository_checker.h"
 #include "node/leader/repository_keys.h"
 #include "node/leader/repository_maintenance.h"
-#include "node/leader/retention_delays.h"
 #include "node/leader/stack_expirer.h"
 #include "node/leader/stack_guard.h"
 #include "node/leader/stack_poller.h"
@@ -19,7 +18,6 @@ struct leader_duties {
 	struct stack_expirer *expirer;
 	struct image_follower *images;
 	struct stack_poller *poller;
-	struct retention_delays *delays;
 	struct key_duty *keys;
 	struct repository_maintenance *maintenance;
 	struct repository_checker *checker;
@@ -34,7 +32,6 @@ struct leader_duties *leader_duties_start(struct manager *m, struct engine *engi
 	d->expirer = stack_expirer_start(m);
 	d->images = image_follower_start(m, engine);
 	d->poller = stack_poller_start(m, engine);
-	d->delays = retention_delays_start(m, engine);
 	d->maintenance = repository_maintenance_start(m, engine);
 	d->keys = key_duty_start(m, engine, d->maintenance);
 	d->checker = repository_checker_start(m, engine, d->maintenance);
@@ -50,7 +47,6 @@ void leader_duties_stop(struct leader_duties *d)
 	repository_checker_stop(d->checker);
 	key_duty_stop(d->keys);
 	repository_maintenance_stop(d->maintenance);
-	retention_delays_stop(d->delays);
 	stack_poller_stop(d->poller);
 	image_follower_stop(d->images);
 	stack_expirer_stop(d->expirer);

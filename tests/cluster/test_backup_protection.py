@@ -1,5 +1,6 @@
 """
-No rollback weakens backups, and a token's shorter retention waits. The tests look at restic's snapshots.
+No rollback weakens backups, and a token's shorter retention removes no earlier snapshot. The tests look at
+restic's snapshots.
 """
 
 import json
@@ -11,7 +12,7 @@ from clocklib import DAY_S, ClockCluster
 from repositorylib import LONG_S, Repository, ok, shoal
 from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, token
-from waiting import assert_stays, wait_for
+from waiting import wait_for
 
 pytestmark = pytest.mark.slow
 STICKY = {"shoal.placement.sticky": "true"}
@@ -96,9 +97,6 @@ class Stack:
         listed = self.swarm.repository.restic("snapshots", "--no-lock", "--json", f"--tag=service={self.service}")
         return {snapshot["id"] for snapshot in json.loads(listed)}
 
-    def delayed(self):
-        return f"{self.service} may soon lose old snapshots" in shoal(self.swarm, "m1", "status").stdout
-
 
 def retention_run(swarm):
     """Waits for a whole retention, which a backup of another service causes."""
@@ -135,7 +133,7 @@ def test_the_rollback_of_a_rename_keeps_the_backups_and_a_plan_warns(swarm):
     ok(swarm, "m1", "stack", "rollback", "--detach=false", "b")
     assert stack.labels()["shoal.backup"] == SCHEDULE
     saved = stack.back_up()
-    assert stack.snapshots() == set(saved) and not stack.delayed()
+    assert stack.snapshots() == set(saved)
 
 
 @pytest.mark.parametrize("name, argv", [
@@ -165,26 +163,25 @@ def test_the_rollback_of_a_service_keeps_backups_and_the_standby(swarm, name, ar
     ok(swarm, "m1", "service", "rm", stack.service)
 
 
-def test_a_token_removes_no_snapshot_until_an_admin_confirms(swarm):
+def test_a_token_removes_no_earlier_snapshot_until_an_admin_confirms(swarm):
     stack = Stack(swarm, "f")
     stack.token_create(keeping(10))
     saved = stack.back_up(2)
-    assert not stack.delayed()
-    assert "kept for 7 more days" in stack.token_label(keeping(1))
-    saved += stack.back_up()
+    assert "it applies only to new snapshots" in stack.token_label(keeping(1))
+    saved += stack.back_up(2)[1:]
     retention_run(swarm)
-    assert stack.snapshots() == set(saved) and stack.delayed()
+    assert stack.snapshots() == set(saved)
 
     stack.ask("DELETE", f"/services/{stack.service}")
     stack.token_create(keeping(1))
     saved += stack.back_up()
     retention_run(swarm)
-    assert stack.snapshots() == set(saved) and stack.delayed()
+    assert stack.snapshots() == set(saved)
 
     ok(swarm, "m1", "service", "update", "--quiet", "--label-add=shoal.backup.keep=last=1", stack.service)
     last = stack.back_up()
     retention_run(swarm)
-    assert stack.snapshots() == set(last) and not stack.delayed()
+    assert stack.snapshots() == set(last)
 
 
 def test_snapshots_that_restic_cannot_read_do_not_count_as_absent(make_cluster):
@@ -201,7 +198,6 @@ def test_snapshots_that_restic_cannot_read_do_not_count_as_absent(make_cluster):
         cached.unlink()
 
     stack.token_create(keeping(1))
-    wait_for("the failed search", lambda: "cannot list the earlier snapshots" in swarm.log("m1"), LONG_S)
     for path, content in files.items():
         path.write_bytes(content)
     saved += stack.back_up()
@@ -218,7 +214,7 @@ def test_the_backups_of_a_token_displace_only_each_other(swarm):
     assert stack.snapshots() == {*saved, *requested[1:]}
 
 
-def test_only_the_hours_that_leaders_count_end_the_delay(make_cluster):
+def test_a_clock_that_is_set_forward_removes_no_earlier_snapshot(make_cluster):
     swarm = make_cluster(1, 0, LISTEN, "--tls-swarm", kind=ClockCluster)
     swarm.restart("m1")
     stack = Stack(prepare(swarm), "h")
@@ -229,20 +225,9 @@ def test_only_the_hours_that_leaders_count_end_the_delay(make_cluster):
     swarm.clock("m1", 8 * DAY_S)
     swarm.restart("m1")
     swarm.wait_running("m1", stack.service, 1, LONG_S)
-    wait_for("the problem", stack.delayed, LONG_S)
     saved += stack.back_up()
     retention_run(swarm)
-    assert_stays("the delay", stack.delayed, 1)
     assert stack.snapshots() == set(saved)
-
-    with open(swarm.preloads / "m1.env", "a") as environment:  # the clock stays ahead
-        environment.write("SHOAL_TEST_TIMERS=retention-hour=20ms\n")
-    swarm.restart("m1")
-    swarm.wait_running("m1", stack.service, 1, LONG_S)
-    wait_for("the end of the delay", lambda: swarm.get("m1", "/nodes") and not stack.delayed(), LONG_S)
-    last = stack.back_up()
-    retention_run(swarm)
-    assert stack.snapshots() == set(last)
 
 
 def test_retention_runs_although_each_backup_outlasts_its_interval(make_cluster):

@@ -12,8 +12,7 @@
 #define LIMIT_MAINTENANCE_RETRY_S 600        /* delay after failed maintenance */
 #define LIMIT_MAINTENANCE_LOCK_MS 1          /* retention removes stale locks, and retries once */
 #define LIMIT_MAINTENANCE_LOCKED_S 93600     /* without retention, until a lock is a problem */
-#define LIMIT_RETENTION_DELAY_H 168u /* until a token's or a commit's shorter retention applies */
-#define LIMIT_CHECK_LOCK_MS 20000    /* how long `backup check` waits for a lock */
+#define LIMIT_CHECK_LOCK_MS 20000            /* how long `backup check` waits for a lock */
 
 #define LIMIT_IMAGE_BACKUPS 256u /* images from no registry that a state's backup includes */
 #define LIMIT_IMAGE_BACKUP_DELAY_S \

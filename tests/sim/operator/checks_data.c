@@ -43,7 +43,7 @@ const char *data_snapshot(void)
 
 char *snapshot_id(const unsigned data[VOLUMES])
 {
-	unsigned number = backups.active ? (unsigned)saved_snapshots.n + 1 : 0;
+	unsigned number = (unsigned)saved_snapshots.n + 1;
 
 	return xasprintf("%08x%048x%08x", number, data[VOLUME_FILES], data[VOLUME_DATA]);
 }

@@ -32,11 +32,12 @@ bool wrap_service_protection_keep(const struct service *from, struct service_spe
 	return flaw != FLAW_PROTECTION_REVERTED && real_service_protection_keep(from, to);
 }
 
-WRAP(retention_delay_update);
-void wrap_retention_delay_update(struct retention_delay **delay, const struct service *before,
-				 const struct service *after, bool by_admin)
+WRAP(retention_start_update);
+void wrap_retention_start_update(const struct store *s, struct retention_start **start,
+				 const struct service *before, const struct service *after,
+				 bool by_admin)
 {
-	real_retention_delay_update(delay, before, after,
+	real_retention_start_update(s, start, before, after,
 				    by_admin || flaw == FLAW_RETENTION_AT_ONCE);
 }
 

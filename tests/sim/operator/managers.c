@@ -14,7 +14,6 @@
 #include "model/value/features.h"
 #include "node/leader/duties.h"
 #include "node/leader/repository_maintenance.h"
-#include "node/leader/retention_delays.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/follow.h"
 #include "sim/operator/life.h"
@@ -343,20 +342,12 @@ struct clock_mark __wrap_manager_clock_mark(const struct manager_life *m, int64_
 
 /* ---- Lives ---- */
 
-/* The two duties that run restic do not start. repository.c and steps_life.c stand in for them. */
+/* The maintenance does not start. repository.c stands in for it. */
 STUB(repository_maintenance_start, struct repository_maintenance *,
      (struct manager * m, struct engine *engine), NULL);
 
 WRAP(repository_maintenance_stop);
 void wrap_repository_maintenance_stop(struct repository_maintenance *mt)
-{
-}
-
-STUB(retention_delays_start, struct retention_delays *, (struct manager * m, struct engine *engine),
-     NULL);
-
-WRAP(retention_delays_stop);
-void wrap_retention_delays_stop(struct retention_delays *r)
 {
 }
 

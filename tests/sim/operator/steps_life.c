@@ -7,10 +7,9 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "manager/rules/maintenance.h"
-#include "model/swarm/retention_delay.h"
+#include "manager/rules/forget_plan.h"
 #include "model/value/labels.h"
-#include "sim/operator/daemon.h"
+#include "sim/operator/backups.h"
 #include "sim/operator/life.h"
 
 #define SETTLE_US (150 * SECOND)    /* for the services to run, or an operation to end */
@@ -311,50 +310,50 @@ static void step_protection(void)
 	}
 }
 
-/* Returns how many of the database's latest snapshots the leader's next retention would keep. */
-static unsigned snapshots_kept(void)
-{
-	struct retention keep;
-
-	return maintenance_retention(life_service(db), &keep) ? keep.last : UINT32_MAX;
-}
-
-/* Stands in for node/leader/retention_delays.c, whose search finds the database's earlier
- * snapshots. */
-static void earlier_snapshots_report(void)
+/* Returns the ID of the database's latest snapshot, or NULL. The caller frees it. */
+static char *latest_snapshot(void)
 {
 	const struct service *s = life_service(db);
+	const struct slot_data *d = s ? store_slot_data(leader_await(), s->o.id, 1) : NULL;
 
-	if (s && s->retention_delay && !s->retention_delay->hours)
-		request_post(table_dup(&control_request_table,
-				       &(struct control_request){.op = CONTROL_RETENTION_FOUND,
-								 .id = s->o.id,
-								 .version = s->spec_version,
-								 .force = true}));
+	return d && d->backup ? xstrdup(d->backup->snapshot) : NULL;
+}
+
+/* Returns whether the database's retention has removed the snapshot, or would do so now. */
+static bool snapshot_expires(const char *id)
+{
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
+	CLEANUP(strs_done) struct strs ids = {0};
+	auto_free char *latest = latest_snapshot();
+
+	forget_plan_init(&plan, leader_await(), &(struct strs){&latest, latest != NULL}, wall_ns());
+	snapshots_list(leader_await(), &list);
+	forget_plan_apply(&plan, &list, &ids);
+	return saved_snapshot_find(id)->removed || strs_has(&ids, id);
 }
 
 /* A pipeline deploys a shorter retention, at once or after a file without backups. */
 static void step_retention(void)
 {
+	auto_free char *earlier = NULL;
 	unsigned keep = life.keep;
 
 	if (!db->backs_up || life.has_bind || life.uses_docker || !life_deploy(true, false))
 		return;
 	settle();
 	time_pass(70 * SECOND); /* for a scheduled backup */
+	earlier = latest_snapshot();
 	db->backs_up = chance(70);
 	if (!db->backs_up)
 		(void)life_deploy(true, true);
 	db->backs_up = true;
 	life.keep = 1;
 	(void)life_deploy(true, true);
-	earlier_snapshots_report();
-	pause_up_to(90);
-	if (snapshots_kept() < keep)
-		check_fail(CHECK_LOST_BACKUP, "a token makes the retention keep %u of %u snapshots",
-			   snapshots_kept(), keep);
-	else if (!problem_is_listed("retention", ""))
-		check_fail(CHECK_LOST_BACKUP, "no problem shows the token's shorter retention");
+	pause_up_to(150);
+	if (earlier && snapshot_expires(earlier))
+		check_fail(CHECK_LOST_BACKUP,
+			   "a token's retention removes the earlier snapshot %.8s", earlier);
 	life.keep = keep;
 	(void)life_deploy(true, false);
 }

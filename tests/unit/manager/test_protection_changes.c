@@ -1,14 +1,12 @@
 /*
  * Tests that no rollback weakens the backup and standby labels, that other changes warn, and that a
- * shorter retention from a token or a commit waits.
+ * shorter retention from a token or a commit removes no earlier snapshot.
  */
 #include "unit/manager/stack_rig.h"
 
-#include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "manager/problems/scan.h"
 #include "manager/rules/service_protection.h"
-#include "manager/rules/maintenance.h"
+#include "manager/rules/forget_plan.h"
 #include "model/service/service_data.h"
 #include "model/swarm/stack_follow.h"
 #include "model/value/protection.h"
@@ -154,7 +152,7 @@ static void each_requested_rollback_keeps_the_labels_and_says_so(void **state)
 		assert_protected("shop_web");
 		assert_true(warned("keeps its protection (shoal.backup, shoal.backup.keep, "
 				   "shoal.standby)"));
-		assert_false(warned(LOSES) || service_of("shop_web")->retention_delay);
+		assert_false(warned(LOSES) || service_of("shop_web")->retention_start);
 		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
 	}
 }
@@ -480,62 +478,81 @@ static void a_plan_has_the_warnings(void **state)
 	assert_int_equal(plan_warned("db", DAILY, "shop_web"), 0);
 }
 
-/* ---- Delayed retentions ---- */
+/* ---- Retentions that no admin has chosen ---- */
 
-static bool web_is_delayed(void)
+static struct restic_snapshot taken[32];
+static char taken_ids[ARRAY_LEN(taken)][4];
+static size_t n_taken;
+
+/* Takes `n` backups of shop_web, with the tags that its node would give them. */
+static void web_back_up(size_t n)
 {
-	return !maintenance_retention(service_of("shop_web"), &(struct retention){0});
+	for (const struct service *svc = service_of("shop_web"); n--; n_taken++) {
+		(void)snprintf(taken_ids[n_taken], sizeof taken_ids[0], "%zu", n_taken);
+		taken[n_taken] = (struct restic_snapshot){
+			.id = taken_ids[n_taken],
+			.swarm = unconst("cluster"),
+			.service = unconst("shop_web"),
+			.slot = 1,
+			.history = unconst("h"),
+			.series = unconst(""),
+			.by_default = true,
+			.retention_start = retention_start_number(svc->retention_start)};
+	}
 }
 
-/* Returns whether the problems have a delayed retention whose message has these words. */
-static bool status_shows(const char *words)
+/* Asserts which of those backups, by their numbers from 0, the present retention removes. */
+static void assert_expired(const char *expected)
 {
-	struct problem_list all = {0};
-	const struct problem_query q = {.sink = problem_list_sink(&all)};
-	struct problem_scan *s = problem_scan_new(store, &q, 1000);
-	bool ret = false;
+	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
+	CLEANUP(strs_done) struct strs expired = {0};
+	struct slot_data *d = object_new(KIND_SLOT_DATA, "slot", 1);
+	char *latest = taken[n_taken - 1].id;
+	auto_buf text = BUF_INIT(SIZE_MAX);
 
-	while (!problem_scan_step(s, NULL))
-		continue;
-	problem_scan_free(s);
-	LIST_EACH (p, &all.problems)
-		ret |= str_same(p->code, "retention-delayed") && strstr(p->message, words);
-	table_done(&problem_list_table, &all);
-	return ret;
+	d->service = xstrdup(service_of("shop_web")->o.id);
+	d->service_name = xstrdup("shop_web");
+	d->slot = 1;
+	d->backup = table_dup(&slot_backup_table, &(struct slot_backup){.snapshot = latest});
+	put(store_get(store, KIND_SLOT_DATA, "slot"), &d->o);
+	forget_plan_init(&plan, store, &(struct strs){&latest, 1}, 1000);
+	str_set(&plan.swarm, "cluster");
+	forget_plan_apply(&plan, &(struct restic_snapshots){.v = taken, .n = n_taken}, &expired);
+	STRS_EACH (id, &expired)
+		(void)buf_addf(&text, "%s%s", text.len ? " " : "", id);
+	assert_string_equal(buf_text(&text), expected);
 }
 
-static void hours_pass(unsigned n)
+/* Has an admin deploy shop_web with a retention of 10, and takes the backups 0 to 2. */
+static void web_begin(void)
 {
-	while (n--)
-		assert_done(
-			ask(store, &(struct control_request){.op = CONTROL_RETENTION_HOUR}, NULL));
-}
-
-static int snapshots_found(bool found, uint64_t version)
-{
-	return ask(store,
-		   &(struct control_request){.op = CONTROL_RETENTION_FOUND,
-					     .id = service_of("shop_web")->o.id,
-					     .version = version,
-					     .force = found},
-		   NULL);
-}
-
-static void a_tokens_shorter_retention_waits_until_the_limit(void **state)
-{
+	n_taken = 0;
 	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
-	web_deploy("ci", KEEP("5"), RELEASE(2));
-	assert_true(warned("its snapshots are kept for 7 more days"));
-	assert_true(status_shows("was \"10\"") && status_shows("In 168 h"));
-	hours_pass(100);
-	web_deploy("ci", KEEP("1"), RELEASE(2)); /* begins again */
-	hours_pass(100);
-	web_deploy("ci", KEEP("2"), RELEASE(3)); /* continues */
+	web_back_up(3);
+}
+
+static void a_tokens_shorter_retention_removes_only_later_snapshots(void **state)
+{
+	web_begin();
+	web_deploy("ci", KEEP("2"), RELEASE(2));
+	assert_true(warned("it applies only to new snapshots"));
+	web_back_up(3);
+	assert_expired("3");
+	web_deploy("ci", KEEP("1"), RELEASE(2));
+	web_back_up(2);
+	assert_expired("6");
+	web_deploy("ci", KEEP("2"), RELEASE(3)); /* a longer one continues */
 	web_deploy(ADMIN, KEEP("2"), RELEASE(4));
-	hours_pass(LIMIT_RETENTION_DELAY_H - 100);
-	assert_true(web_is_delayed() && status_shows("was \"10\"") && status_shows("In 1 h"));
-	hours_pass(1);
-	assert_false(web_is_delayed() || status_shows(""));
+	web_back_up(2);
+	assert_expired("6 7");
+}
+
+static void a_tokens_longer_retention_applies_to_all_snapshots(void **state)
+{
+	web_begin();
+	web_deploy(ADMIN, KEEP("1"), RELEASE(1));
+	web_deploy("ci", KEEP("2"), RELEASE(1));
+	assert_expired("0");
 }
 
 static void the_default_and_a_denser_schedule_are_shorter_too(void **state)
@@ -543,93 +560,132 @@ static void the_default_and_a_denser_schedule_are_shorter_too(void **state)
 	static const char *const shorter[] = {DAILY, "'" BACKUP_LABEL
 						     "':'* * * * *','" BACKUP_KEEP_LABEL "':'10'"};
 
-	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
 	for (size_t i = 0; i < ARRAY_LEN(shorter); i++) {
+		web_begin();
+		web_back_up(7);
 		web_deploy("ci", shorter[i], RELEASE(2));
-		assert_true(web_is_delayed() && warned(LOSES));
-		web_deploy("ci", KEEP("10"), RELEASE(2));
-		assert_false(web_is_delayed());
+		assert_true(warned(LOSES));
+		web_back_up(3);
+		assert_expired("");
+		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
 	}
 }
 
-static void a_rollback_or_an_admins_value_ends_the_delay(void **state)
+static void only_an_admins_value_applies_to_earlier_snapshots(void **state)
 {
-	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	web_begin();
 	web_deploy("ci", KEEP("1"), RELEASE(2));
 	web_roll_back(ADMIN);
-	assert_true(!web_is_delayed() && label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "10"));
+	assert_true(label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "10"));
 	web_deploy("ci", KEEP("1"), RELEASE(3));
 	web_deploy("ci", KEEP("last=1"), RELEASE(3));
-	assert_true(web_is_delayed());
+	web_back_up(1);
+	assert_expired("");
 	web_deploy(ADMIN, KEEP("1"), RELEASE(3));
-	assert_true(!web_is_delayed() && warned("is no longer delayed"));
+	assert_true(warned("now applies to all of its snapshots"));
+	assert_expired("0 1 2");
 }
 
-static void an_admins_commit_is_delayed(void **state)
+static void an_admins_commit_removes_no_earlier_snapshot(void **state)
 {
 	struct stack_follow f = {.spec.url = unconst("https://git.example.test/shop.git")};
 
+	n_taken = 0;
 	stack_deploy(ADMIN, "web", KEEP("10"));
-	assert_false(web_is_delayed());
+	web_back_up(3);
 	assert_done(ask_as(ADMIN, (struct control_request){.op = CONTROL_FOLLOW_SET,
 							   .id = unconst("shop"),
 							   .follow = &f}));
 	request.commit = table_dup(&stack_commit_table, &(struct stack_commit){.id = unconst("a")});
 	request.followed = store_follow(store, "shop")->o.version.index;
 	stack_deploy(ADMIN, "web", KEEP("1"));
-	assert_true(web_is_delayed() && status_shows("In 168 h"));
+	web_back_up(2);
+	assert_expired("3");
 }
 
-static void backups_that_a_token_turns_on_wait_for_the_search_of_snapshots(void **state)
+static void backups_that_a_token_turns_on_remove_no_earlier_snapshot(void **state)
 {
-	web_deploy("ci", KEEP("10"), RELEASE(1));
-	hours_pass(LIMIT_RETENTION_DELAY_H + 1);
-	assert_true(web_is_delayed() && !status_shows(""));
-	assert_int_equal(snapshots_found(false, 0), -ESTALE);
-	assert_done(snapshots_found(false, service_of("shop_web")->spec_version));
-	assert_false(web_is_delayed());
-
+	web_begin();
 	web_deploy("ci", OFF, RELEASE(1));
 	web_deploy("ci", KEEP("1"), RELEASE(1));
-	assert_done(snapshots_found(true, service_of("shop_web")->spec_version));
-	assert_int_equal(snapshots_found(false, service_of("shop_web")->spec_version), -ESTALE);
-	web_deploy("ci", KEEP("2"), RELEASE(1));
-	assert_true(web_is_delayed() && status_shows("has earlier snapshots"));
+	web_back_up(2);
+	assert_expired("3");
+	assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));
+	web_deploy("ci", KEEP("1"), RELEASE(1));
+	web_back_up(2);
+	assert_expired("5");
 }
 
-static void a_token_cannot_shorten_the_retention_of_default_backups_at_once(void **state)
+static void a_token_cannot_shorten_the_retention_of_default_backups(void **state)
 {
+	web_begin();
+	assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));
 	web_deploy("ci", "", RELEASE(1));
-	assert_true(web_is_delayed()); /* a removed service may have left snapshots */
-	assert_done(snapshots_found(false, service_of("shop_web")->spec_version));
-	assert_false(web_is_delayed());
+	web_back_up(4);
+	assert_expired("3");
 	web_deploy("ci", "'" BACKUP_KEEP_LABEL "':'1'", RELEASE(1));
-	assert_true(web_is_delayed() && status_shows("with the schedule \"@daily\""));
-	hours_pass(LIMIT_RETENTION_DELAY_H + 1);
-	assert_false(web_is_delayed());
+	web_back_up(1);
+	assert_expired("");
 }
 
-static void a_rollback_that_turns_on_backups_waits_too(void **state)
+static void a_rollback_that_turns_on_backups_removes_no_earlier_snapshot(void **state)
 {
-	web_deploy(ADMIN, KEEP("1"), RELEASE(1));
-	web_deploy(ADMIN, KEEP("10"), RELEASE(2));
+	web_deploy(ADMIN, KEEP("1"), RELEASE(0));
+	web_begin();
 	web_deploy(ADMIN, OFF, RELEASE(3));
 	assert_done(web_ask(ADMIN, (struct control_request){.to_version = 1}));
-	assert_true(label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "1") && web_is_delayed());
+	assert_true(label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "1"));
+	web_back_up(2);
+	assert_expired("3");
 }
 
-static void an_older_manager_causes_a_warning_but_no_refusal(void **state)
+/* What release 0.4.0 stores in the same field: a delay, after which it removes earlier snapshots.
+ */
+struct delay {
+	struct strmap before;
+	uint32_t hours;
+};
+
+static const struct field delay_fields[] = {
+	FIELD_STRMAP(struct delay, 1, before, NULL, 0),
+	FIELD_U32(struct delay, 2, hours, NULL, 0),
+};
+static TABLE_DEFINE(delay, delay_fields);
+
+static void a_stored_delay_keeps_the_earlier_snapshots(void **state)
 {
-	level_set(FEATURE_KEEP_DELAY - 1);
+	CLEANUP(strmap_done) struct strmap before = {0};
+
+	strmap_set(&before, BACKUP_KEEP_LABEL, "10");
+	for (uint32_t hours = 0; hours <= 1; hours++) {
+		auto_buf old = BUF_INIT(SIZE_MAX), stored = BUF_INIT(SIZE_MAX);
+		struct service *s, *read = xcalloc(1, sizeof *read);
+
+		web_begin();
+		web_deploy(ADMIN, KEEP("1"), RELEASE(1));
+		s = object_clone(&service_of("shop_web")->o);
+		s->retention_start = xcalloc(1, sizeof *s->retention_start);
+		if (hours) /* otherwise it has yet to begin, and has no fields */
+			assert_done(tlv_write(&delay_table, &(struct delay){before, hours}, &old));
+		assert_done(tlv_read(&retention_start_table, buf_text(&old), old.len,
+				     s->retention_start, &last));
+		assert_done(tlv_write(&service_table, s, &stored));
+		assert_done(tlv_read(&service_table, stored.p, stored.len, read, &last));
+		assert_non_null(read->retention_start);
+		table_free(&service_table, read);
+		put(&service_of("shop_web")->o, &s->o);
+		web_back_up(2);
+		assert_expired("3");
+	}
+}
+
+static void an_older_manager_gets_the_sticky_label_and_cannot_turn_off_backups(void **state)
+{
+	level_set(FEATURE_DATA_DEFAULTS - 1);
 	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
 	web_deploy("ci", KEEP("5"), RELEASE(2));
 	assert_true(label_is(labels_of("shop_web"), STICKY_LABEL, "true"));
 	assert_fails(deploy_spec(ADMIN, spec_of("db", OFF, RELEASE(1))), -EINVAL, "upgrade all");
-	assert_true(web_is_delayed() && warned("older version"));
-	level_set(FEATURE_LEVEL);
-	web_deploy("ci", STICKY "," KEEP("1"), RELEASE(2));
-	assert_false(warned("older version"));
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_KEEP_DELAY);
 }
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, protection_setup, teardown)
@@ -661,14 +717,16 @@ int main(void)
 		CASE(a_service_with_unnamed_data_can_be_replaced_by_an_unrelated_one),
 		CASE(a_rename_in_two_requests_warns),
 		CASE(a_plan_has_the_warnings),
-		CASE(a_tokens_shorter_retention_waits_until_the_limit),
+		CASE(a_tokens_shorter_retention_removes_only_later_snapshots),
+		CASE(a_tokens_longer_retention_applies_to_all_snapshots),
 		CASE(the_default_and_a_denser_schedule_are_shorter_too),
-		CASE(a_rollback_or_an_admins_value_ends_the_delay),
-		CASE(an_admins_commit_is_delayed),
-		CASE(backups_that_a_token_turns_on_wait_for_the_search_of_snapshots),
-		CASE(a_token_cannot_shorten_the_retention_of_default_backups_at_once),
-		CASE(a_rollback_that_turns_on_backups_waits_too),
-		CASE(an_older_manager_causes_a_warning_but_no_refusal),
+		CASE(only_an_admins_value_applies_to_earlier_snapshots),
+		CASE(an_admins_commit_removes_no_earlier_snapshot),
+		CASE(backups_that_a_token_turns_on_remove_no_earlier_snapshot),
+		CASE(a_token_cannot_shorten_the_retention_of_default_backups),
+		CASE(a_rollback_that_turns_on_backups_removes_no_earlier_snapshot),
+		CASE(a_stored_delay_keeps_the_earlier_snapshots),
+		CASE(an_older_manager_gets_the_sticky_label_and_cannot_turn_off_backups),
 	};
 
 	return RUN_TESTS(tests);

@@ -2,7 +2,8 @@
  * Checks the tables of stored objects and messages.
  *
  * Every table must be valid, and its field numbers must match field_numbers.txt, so that a released
- * number is never reused. Add a line to that file for each new field.
+ * number is never reused. Add a line to that file for each new field. The line of a field that was
+ * removed becomes "TABLE NUMBER retired".
  */
 #include "model/wire/usage.h"
 #include "unit/test.h"
@@ -11,6 +12,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/proxy/update.h"
 #include "model/wire/backup.h"
 #include "model/wire/call.h"
@@ -99,6 +101,13 @@ static void numbers_list(const struct table *t, struct strs *ret)
 	}
 }
 
+static void retired_check(const char *line, const struct strs *have)
+{
+	STRS_EACH (row, have)
+		if (strncmp(row, line, strlen(line) - strlen("retired")) == 0)
+			fail_msg("retired, but used again: %s", row);
+}
+
 static void numbers_are_never_used_again(void **state)
 {
 	struct strs have = {0}, want = {0};
@@ -116,7 +125,9 @@ static void numbers_are_never_used_again(void **state)
 		numbers_list(messages[i], &have);
 	assert_int_equal(file_read_at(AT_FDCWD, TEST_DIR "/field_numbers.txt", &text), 0);
 	for (at = text.p; (line = strsep(&at, "\n"));)
-		if (*line)
+		if (str_has_suffix(line, " retired"))
+			retired_check(line, &have);
+		else if (*line)
 			strs_add(&want, line);
 	STRS_EACH (row, &have)
 		if (!strs_has(&want, row))
