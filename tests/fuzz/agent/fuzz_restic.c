@@ -3,15 +3,15 @@
  *
  * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
- * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
- * Covers: agent/mover/tools/restic_report.c model/swarm/restic_findings.c
- * Covers: agent/mover/tools/restic_url.c
+ * Covers: model/swarm/restic_snapshot.c agent/restic/access.c
+ * Covers: agent/restic/report.c model/swarm/restic_findings.c
+ * Covers: agent/restic/url.c
  */
 #include <assert.h>
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/tools/restic_access.h"
-#include "agent/mover/tools/restic_report.h"
+#include "agent/restic/access.h"
+#include "agent/restic/report.h"
 #include "base/str.h"
 #include "model/swarm/restic_findings.h"
 #include "model/swarm/restic_snapshot.h"

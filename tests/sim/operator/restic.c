@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/tools/restic_cache.h"
+#include "agent/restic/cache.h"
 #include "base/str.h"
 #include "manager/rules/slot_volumes.h"
 #include "sim/operator/backups.h"

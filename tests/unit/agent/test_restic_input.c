@@ -4,7 +4,7 @@
 #include "unit/test.h"
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/tools/restic_access.h"
+#include "agent/restic/access.h"
 #include "model/swarm/restic_snapshot.h"
 
 #define BYTES(text) ((struct bytes){(uint8_t *)(uintptr_t)(text), strlen(text)})

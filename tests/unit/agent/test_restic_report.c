@@ -3,7 +3,7 @@
  */
 #include "unit/test.h"
 
-#include "agent/mover/tools/restic_report.h"
+#include "agent/restic/report.h"
 
 #define ID "3cdc2d3f00112233445566778899aabbccddeeff00112233445566778899aabb"
 #define EXIT_ERROR(code, message) \

@@ -4,7 +4,7 @@
 #include "unit/limits/rig.h"
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/tools/restic_lock.h"
+#include "agent/restic/lock.h"
 #include "agent/tool/tool.h"
 #include "base/limits/swarm/tools.h"
 

@@ -1,11 +1,11 @@
 /*
- * Keeps restic's cache intact and within its limit. See restic_cache.h, and "Local Cache" in
+ * Keeps restic's cache intact and within its limit. See cache.h, and "Local Cache" in
  * restic's manual.
  *
  * restic does not sync the cache, and 0.14 never replaces a damaged file in it. A file's name is
  * the SHA-256 of its contents, so exactly the damaged ones can be removed, even while restic runs.
  */
-#include "agent/mover/tools/restic_cache.h"
+#include "agent/restic/cache.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>

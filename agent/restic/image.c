@@ -10,7 +10,7 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/engine/engine_restic_image.h"
 #include "agent/engine/image_event.h"
-#include "agent/mover/tools/restic_cache.h"
+#include "agent/restic/cache.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"

@@ -6,10 +6,10 @@
 #include <utlist.h>
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/tools/restic_access.h"
-#include "agent/mover/tools/restic_cache.h"
-#include "agent/mover/tools/restic_lock.h"
-#include "agent/mover/tools/restic_report.h"
+#include "agent/restic/access.h"
+#include "agent/restic/cache.h"
+#include "agent/restic/lock.h"
+#include "agent/restic/report.h"
 #include "agent/tool/tool.h"
 #include "agent/volume/mount_call.h"
 #include "base/clock.h"

@@ -1,11 +1,11 @@
 /*
- * Checks a repository's URL and environment, and hides its credentials. See restic_access.h.
+ * Checks a repository's URL and environment, and hides its credentials. See access.h.
  */
-#include "agent/mover/tools/restic_access.h"
+#include "agent/restic/access.h"
 
 #include "agent/engine/engine_restic.h"
-#include "agent/mover/tools/restic_report.h"
-#include "agent/mover/tools/restic_url.h"
+#include "agent/restic/report.h"
+#include "agent/restic/url.h"
 #include "agent/tool/tool.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"

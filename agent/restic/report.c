@@ -1,7 +1,7 @@
 /*
- * Reads restic's messages and exit status. See restic_report.h, and "Scripting" in restic's manual.
+ * Reads restic's messages and exit status. See report.h, and "Scripting" in restic's manual.
  */
-#include "agent/mover/tools/restic_report.h"
+#include "agent/restic/report.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /*
- * Refuses URLs whose password restic would print. See restic_url.h.
+ * Refuses URLs whose password restic would print. See url.h.
  */
-#include "agent/mover/tools/restic_url.h"
+#include "agent/restic/url.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -1,11 +1,11 @@
 /*
  * Tells stale locks from those of a host with a wrong clock; see restic_lock.h.
  */
-#include "agent/mover/tools/restic_lock.h"
+#include "agent/restic/lock.h"
 
 #include <stdio.h>
 
-#include "agent/mover/tools/restic_report.h"
+#include "agent/restic/report.h"
 #include "base/clock.h"
 #include "base/limits/swarm/tools.h"
 #include "base/mem.h"
