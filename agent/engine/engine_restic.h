@@ -9,28 +9,90 @@
 #include "base/buf.h"
 #include "model/swarm/repository.h"
 
-/* The file with `new_password`, for `key add --new-password-file`. */
-#define RESTIC_NEW_PASSWORD_FILE "/secrets/new-password"
-
 struct engine;
 struct restic;
 struct tool_mount;
+
+/* The commands, with the members of struct restic_command that they use. */
+enum restic_op {
+	RESTIC_VERSION,
+	RESTIC_INIT,
+	RESTIC_CAT_CONFIG,
+	RESTIC_UNLOCK,
+
+	RESTIC_SNAPSHOTS, /* prints as JSON those with `id`, `ids` or all `with_tags` */
+	RESTIC_STATS,     /* `id` */
+	RESTIC_BACKUP,    /* `backup`, and `paths` or else the input as `file` */
+	RESTIC_RETAG,     /* `id`, `add_tag`, `remove_tag` */
+	RESTIC_RESTORE,   /* `id`, `paths`, `verify`; into `dir` */
+	RESTIC_DUMP,      /* `id`, `file` */
+	RESTIC_FORGET,    /* `id` or `ids` */
+	RESTIC_PRUNE,
+	RESTIC_CHECK, /* `subset` */
+
+	/* These print the names of the repository's files, one in a line, and decrypt none. */
+	RESTIC_LIST_SNAPSHOTS,
+	RESTIC_LIST_PACKS,
+	RESTIC_LIST_INDEX,
+	RESTIC_LIST_KEYS,
+
+	RESTIC_KEY_LIST,   /* prints JSON */
+	RESTIC_KEY_ADD,    /* `user`, `new_password` */
+	RESTIC_KEY_REMOVE, /* `id` */
+	RESTIC_CAT_KEY,    /* `id` */
+	RESTIC_OPS
+};
+
+/* When a snapshot was taken, by the two clocks from which retention can detect a wrong date. */
+struct restic_date {
+	int64_t wall_ns; /* with 0, restic uses the present time, and no uptime is recorded */
+	int64_t uptime_ms;
+};
+
+/* What a new snapshot records besides its files. model/swarm/restic_snapshot.h has the tags. */
+struct restic_backup {
+	const char *host;
+	struct strs tags;
+	uint64_t sequence; /* or 0 */
+	struct restic_date date;
+	const char *parent; /* the snapshot whose unchanged files are not read again */
+	bool force;         /* without `parent`, restic does not choose one itself */
+};
 
 /* Everything is copied, including the descriptors. Only the first two and `done` are required. */
 struct restic_command {
 	/* If its `id` is set, a repository with another ID is refused. */
 	const struct repository *repository;
-	const char *const *args; /* such as {"snapshots", "--json", NULL}; nothing secret */
-	struct bytes password;   /* if not empty, it replaces the repository's */
+	enum restic_op op;
+
+	const char *id; /* of a snapshot or a key */
+	struct strs ids;
+	const char *with_tags; /* separated by commas */
+	const char *add_tag, *remove_tag;
+	struct strs paths;
+	const char *file; /* the name of a snapshot's only file */
+	const char *user;
+	struct restic_backup backup;
+	struct {
+		unsigned n, t; /* the check reads the nth of t parts of the data; with 0, none */
+	} subset;
+	bool verify;   /* reads the restored files back */
+	bool no_cache; /* reads everything from the repository */
+
+	struct bytes password; /* if not empty, it replaces the repository's */
 	struct bytes new_password;
-	bool read_only;        /* takes no lock, so it neither waits for one nor needs free space */
+	/*
+	 * A command that only reads takes no lock, so it neither waits for one nor needs free
+	 * space. With `lock` it does, so that no prune can disturb it.
+	 */
+	bool lock;
 	bool background;       /* low CPU and I/O priority */
 	uint64_t timeout_ms;   /* for everything, or 0. A run that stalls always fails */
 	uint64_t lock_wait_ms; /* if not 0, it replaces LIMIT_RESTIC_LOCK_S */
 
 	struct bytes input;  /* stdin; it may be secret */
 	const int *input_fd; /* replaces `input`; a file, which each attempt reads from its start */
-	size_t output_max;   /* bytes of stdout for `done`; with 0, stdout is dropped */
+	size_t output_max;   /* bytes of stdout for `done`; with 0, the command's own limit */
 	const int *output_fd; /* receives stdout instead */
 	/* Receives each line of stdout instead. It may call engine_restic_cancel(). */
 	void (*line)(void *arg, const char *line);
@@ -60,7 +122,7 @@ struct restic_command {
 	 *   -ESTALE        the repository has another ID
 	 *   -EBUSY         it has stayed locked
 	 *   -ENODATA       a backup has saved an incomplete snapshot (restic's status 3)
-	 *   -EROFS         the swarm is a rehearsal, and the command is not `read_only`
+	 *   -EROFS         the swarm is a rehearsal, and the command would take a lock
 	 *   -EUCLEAN       restic has done only a part: `snapshots`, `stats`, `forget` or `prune`
 	 *                  could not list or read a snapshot, or remove a file. `e` names a
 	 *                  snapshot, possibly of any stack. `output` is what it has read, or empty
@@ -73,8 +135,8 @@ struct restic_command {
 
 /* Checks the kind of the URL, the environment, and that SFTP has its key and known hosts. */
 int engine_restic_check(const struct repository *r, struct err *e);
-/* Adds the arguments of `backup` that record a recent time by this host's clock and uptime. */
-void engine_restic_date_add(struct strs *args, int64_t taken_ns);
+/* Returns the date of a moment that has just passed, which is given by this host's clock. */
+struct restic_date engine_restic_date(int64_t wall_ns);
 /*
  * Starts the command, and holds the engine until `done`. Cancel it before closing the engine. The
  * removal of its lock may then hold the engine for a few seconds more.

@@ -2,7 +2,7 @@
  * Saves an image in a backup repository, or loads one from it. Use it on the event loop.
  *
  * The image's archive is streamed to or from restic, and is never in memory as a whole.
- * agent/mover/README.md describes its snapshot.
+ * agent/restic/README.md describes its snapshot.
  */
 #pragma once
 

@@ -53,7 +53,8 @@ struct backup {
 	struct err link_err; /* the snapshot's refusal of a link, while restic's version is read */
 	struct cancel cancel;
 	char *repository_id;
-	struct strs stamp; /* the arguments with the snapshot's date and number */
+	struct restic_date date;
+	uint64_t sequence; /* the snapshot's number, or 0 */
 	struct buf listed;
 	int listing_status;
 	char history[2 * HISTORY_BYTES + 1];
@@ -97,7 +98,6 @@ static void backup_on_released(struct job *j)
 	free(b->repository_id);
 	free(b->parent);
 	free(b->saved);
-	strs_done(&b->stamp);
 	buf_done(&b->listed);
 	free(b);
 }
@@ -118,19 +118,14 @@ static void backup_on_cleaned(void *arg, int status, struct buf *output, const s
 
 static void backup_end(struct backup *b)
 {
-	CLEANUP(strs_done) struct strs args = {0};
-
 	b->ending = true;
 	if (!b->unchecked.n || b->stopped) {
 		b->w.job = (struct job){.run = backup_release, .done = backup_on_released};
 		engine_job_start(b->w.x->engine, &b->w.job, JOB_THREAD);
 		return;
 	}
-	strs_add(&args, "forget");
-	STRS_EACH (id, &b->unchecked)
-		strs_add(&args, id);
-	*LIST_ADD(&args) = NULL;
-	repository_work_run(&b->w, &(struct restic_command){.args = (const char *const *)args.v,
+	repository_work_run(&b->w, &(struct restic_command){.op = RESTIC_FORGET,
+							    .ids = b->unchecked,
 							    .timeout_ms = LIMIT_BACKUP_FORGET_MS,
 							    .done = backup_on_cleaned});
 }
@@ -244,20 +239,18 @@ static void backup_on_tagged_listed(void *arg, int status, struct buf *output, c
 static void backup_on_tagged(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct backup *b = arg;
-	auto_free char *tags = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE "%s",
-					 b->w.x->order.service_name);
+	auto_free char *tags =
+		xasprintf(RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE "%s", b->w.x->order.service_name);
 
 	b->w.restic = NULL;
 	(void)repository_work_fails(&b->w, status, e);
 	if (b->stopped)
 		backup_end(b);
 	else
-		repository_work_run(
-			&b->w, &(struct restic_command){
-				       .args = (const char *[]){"snapshots", "--json", tags, NULL},
-				       .read_only = true,
-				       .output_max = LIMIT_REPOSITORY_LIST,
-				       .done = backup_on_tagged_listed});
+		repository_work_run(&b->w,
+				    &(struct restic_command){.op = RESTIC_SNAPSHOTS,
+							     .with_tags = tags,
+							     .done = backup_on_tagged_listed});
 }
 
 static void backup_check(struct job *j)
@@ -271,8 +264,6 @@ static void backup_check(struct job *j)
 static void backup_on_checked(struct job *j)
 {
 	struct backup *b = container_of(j, struct backup, w.job);
-	const char *args[] = {"tag", "--add=" RESTIC_TAG_SHOAL, "--remove=" TAG_UNCHECKED, b->saved,
-			      NULL};
 
 	if (j->status == -ESTALE && !b->stopped) {
 		b->w.err = ERR_INIT;
@@ -289,7 +280,10 @@ static void backup_on_checked(struct job *j)
 		backup_on_failed(b);
 	else
 		repository_work_run(&b->w,
-				    &(struct restic_command){.args = args,
+				    &(struct restic_command){.op = RESTIC_RETAG,
+							     .id = b->saved,
+							     .add_tag = RESTIC_TAG_SHOAL,
+							     .remove_tag = TAG_UNCHECKED,
 							     .lock_wait_ms = LIMIT_IN_PLACE_LOCK_MS,
 							     .waiting = backup_on_waiting,
 							     .done = backup_on_tagged});
@@ -327,11 +321,11 @@ static void backup_on_saved(void *arg, int status, struct buf *output, const str
 		if (!b->w.err.code)
 			(void)err_set(&b->w.err, -EPROTO, "restic has not named its snapshot");
 		if (b->saved && b->w.err.code == -ENODATA)
-			repository_work_run(
-				&b->w, &(struct restic_command){
-					       .args = (const char *[]){"forget", b->saved, NULL},
-					       .timeout_ms = LIMIT_BACKUP_FORGET_MS,
-					       .done = backup_on_forgotten});
+			repository_work_run(&b->w, &(struct restic_command){
+							   .op = RESTIC_FORGET,
+							   .id = b->saved,
+							   .timeout_ms = LIMIT_BACKUP_FORGET_MS,
+							   .done = backup_on_forgotten});
 		else
 			backup_on_failed(b);
 	}
@@ -390,11 +384,41 @@ static void backup_on_waiting(void *arg, const struct err *why)
 	activity_set(((struct backup *)arg)->w.x, ORDER_RUNNING, why);
 }
 
-static void backup_save(struct backup *b)
+static void backup_tags_add(const struct backup *b, struct strs *tags)
 {
 	const struct volume_order *o = &b->w.x->order;
+
+	strs_add(tags, b->covers.n ? TAG_UNCHECKED : RESTIC_TAG_SHOAL);
+	*LIST_ADD(tags) = xasprintf(RESTIC_TAG_SERVICE "%s", o->service_name);
+	*LIST_ADD(tags) = xasprintf(RESTIC_TAG_SLOT "%" PRIu64, o->slot);
+	*LIST_ADD(tags) = xasprintf(RESTIC_TAG_HISTORY "%s", b->history);
+	if (str_is_set(o->stack))
+		*LIST_ADD(tags) = xasprintf(RESTIC_TAG_STACK "%s", o->stack);
+	if (o->stack_life)
+		*LIST_ADD(tags) = xasprintf(RESTIC_TAG_LIFE "%" PRIu64, o->stack_life);
+	if (o->retention_start)
+		*LIST_ADD(tags) = xasprintf(RESTIC_TAG_RETENTION "%" PRIu64, o->retention_start);
+	if (volumes_count_paths(&o->volumes))
+		*LIST_ADD(tags) = host_paths_tag(b->w.x->engine, o);
+	if (o->by_default)
+		strs_add(tags, RESTIC_TAG_DEFAULT);
+	if (o->renews)
+		strs_add(tags, RESTIC_TAG_RENEWAL);
+	else if (o->by_token)
+		strs_add(tags, RESTIC_TAG_BY_TOKEN);
+	else if (o->manual)
+		strs_add(tags, RESTIC_TAG_MANUAL);
+}
+
+static void backup_save(struct backup *b)
+{
 	auto_free char *snapshot = xasprintf("%s/" COPY_SNAPSHOT, b->w.dir);
-	CLEANUP(strs_done) struct strs args = {0};
+	CLEANUP(strs_done) struct strs tags = {0}, paths = {0};
+	struct restic_backup backup = {.host = activity_context(b->w.x)->cluster,
+				       .sequence = b->sequence,
+				       .date = b->date,
+				       .parent = b->parent,
+				       .force = true};
 
 	covers_free(b);
 	LIST_EACH (part, &b->files.in_place.parts)
@@ -403,40 +427,16 @@ static void backup_save(struct backup *b)
 				.source = part->source,
 				.target = xasprintf("%s/%s", snapshot, part->path),
 				.inode = part->inode};
-	strs_add(&args, "backup");
-	strs_add(&args, "--json");
-	*LIST_ADD(&args) = xasprintf("--host=%s", activity_context(b->w.x)->cluster);
-	*LIST_ADD(&args) = b->parent ? xasprintf("--parent=%s", b->parent) : xstrdup("--force");
-	*LIST_ADD(&args) = xasprintf("--tag=%s," RESTIC_TAG_SERVICE "%s," RESTIC_TAG_SLOT "%" PRIu64
-				     "," RESTIC_TAG_HISTORY "%s",
-				     b->covers.n ? TAG_UNCHECKED : RESTIC_TAG_SHOAL,
-				     o->service_name, o->slot, b->history);
-	if (str_is_set(o->stack))
-		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
-	if (o->stack_life)
-		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_LIFE "%" PRIu64, o->stack_life);
-	if (o->retention_start)
-		*LIST_ADD(&args) =
-			xasprintf("--tag=" RESTIC_TAG_RETENTION "%" PRIu64, o->retention_start);
-	if (volumes_count_paths(&o->volumes))
-		*LIST_ADD(&args) = host_paths_tag_argument(b->w.x->engine, o);
-	if (o->by_default)
-		strs_add(&args, "--tag=" RESTIC_TAG_DEFAULT);
-	if (o->renews)
-		strs_add(&args, "--tag=" RESTIC_TAG_RENEWAL);
-	else if (o->by_token)
-		strs_add(&args, "--tag=" RESTIC_TAG_BY_TOKEN);
-	else if (o->manual)
-		strs_add(&args, "--tag=" RESTIC_TAG_MANUAL);
-	STRS_EACH (arg, &b->stamp)
-		strs_add(&args, arg);
-	LIST_EACH (volume, &o->volumes) {
+	backup_tags_add(b, &tags);
+	backup.tags = tags;
+	LIST_EACH (volume, &b->w.x->order.volumes) {
 		auto_free char *name = volume_dir_name(volume->key);
 
-		*LIST_ADD(&args) = xasprintf(RESTIC_VOLUMES "/%s", name);
+		*LIST_ADD(&paths) = xasprintf(RESTIC_VOLUMES "/%s", name);
 	}
-	*LIST_ADD(&args) = NULL;
-	repository_work_run(&b->w, &(struct restic_command){.args = (const char *const *)args.v,
+	repository_work_run(&b->w, &(struct restic_command){.op = RESTIC_BACKUP,
+							    .backup = backup,
+							    .paths = paths,
 							    .background = true,
 							    .dir = snapshot,
 							    .dir_target = RESTIC_VOLUMES,
@@ -458,7 +458,7 @@ static void backup_listing_read(struct backup *b)
 
 	if (restic_snapshots_parse(buf_text(&b->listed), b->listed.len, &list, NULL) == 0 &&
 	    b->listing_status == 0)
-		*LIST_ADD(&b->stamp) = restic_sequence_argument(&list, clock_wall_ns());
+		b->sequence = restic_sequence_next(&list, clock_wall_ns());
 	LIST_EACH (s, &list)
 		has_parent |= str_same(s->id, b->parent);
 	if (!has_parent)
@@ -542,16 +542,12 @@ static void backup_on_version(void *arg, int status, struct buf *output, const s
 static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t bytes,
 			       const struct err *e)
 {
-	static const char *const args[] = {"snapshots", "--json", "--tag=" RESTIC_TAG_SHOAL, NULL};
-	static const char *const version[] = {"version", NULL};
 	struct backup *b = arg;
 
 	b->snapshot = NULL;
 	if (status == -EILSEQ && !b->files.any_links && !b->w.err.code) {
 		b->link_err = *e;
-		repository_work_run(&b->w, &(struct restic_command){.args = version,
-								    .read_only = true,
-								    .output_max = LIMIT_TOOL_LINE,
+		repository_work_run(&b->w, &(struct restic_command){.op = RESTIC_VERSION,
 								    .done = backup_on_version});
 		return;
 	}
@@ -559,19 +555,18 @@ static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t
 		backup_end(b);
 		return;
 	}
-	engine_restic_date_add(&b->stamp, taken_ns);
+	b->date = engine_restic_date(taken_ns);
 	b->w.x->result.progress.total = bytes;
-	repository_work_run(&b->w, &(struct restic_command){.args = args,
-							    .read_only = true,
+	repository_work_run(&b->w, &(struct restic_command){.op = RESTIC_SNAPSHOTS,
+							    .with_tags = RESTIC_TAG_SHOAL,
 							    .background = true,
-							    .output_max = LIMIT_REPOSITORY_LIST,
 							    .done = backup_on_listed});
 }
 
 static void backup_snapshot(struct backup *b)
 {
 	b->attempts++;
-	strs_done(&b->stamp);
+	b->sequence = 0;
 	str_set(&b->parent, NULL);
 	str_set(&b->saved, NULL);
 	b->snapshot = snapshot_take_for_backup(b->w.x, &b->files, backup_on_snapshot, b);

@@ -315,36 +315,35 @@ static void fetch_on_restored(void *arg, int status, struct buf *output, const s
 		fetch_restore(f);
 }
 
-static void include_add(const struct fetch *f, const char *volume, struct strs *args)
+static void include_add(const struct fetch *f, const char *volume, struct strs *paths)
 {
 	auto_free char *name = volume_dir_name(saved_name(&f->w.x->order, volume));
 
-	*LIST_ADD(args) = xasprintf("--include=" RESTIC_VOLUMES "/%s", name);
+	*LIST_ADD(paths) = xasprintf(RESTIC_VOLUMES "/%s", name);
 }
 
 /* Starts the next run of `restic restore`. */
 static void fetch_restore(struct fetch *f)
 {
 	const struct path_restore *p = f->runs < f->stages.n ? &f->paths.list.v[f->runs] : NULL;
-	CLEANUP(strs_done) struct strs args = {0};
+	CLEANUP(strs_done) struct strs paths = {0};
 	struct stat st = {0};
 
-	strs_add(&args, "restore");
-	strs_add(&args, f->trial ? "--no-cache" : "--verify");
-	strs_add(&args, "--target=/restore");
 	if (p)
-		include_add(f, p->path, &args);
+		include_add(f, p->path, &paths);
 	for (size_t i = 0; !p && i < f->volumes.n; i++)
-		include_add(f, f->volumes.v[i].key, &args);
-	strs_add(&args, f->w.x->order.snapshot);
-	*LIST_ADD(&args) = NULL;
+		include_add(f, f->volumes.v[i].key, &paths);
 	f->target_fd = run_target(f, f->runs++);
 	(void)fstat(f->target_fd, &st);
 	f->restored_bytes = f->w.x->result.progress.bytes;
 	f->free_bytes = free_bytes(f->target_fd);
 	(void)uv_timer_start(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
-	repository_work_run(&f->w, &(struct restic_command){.args = (const char *const *)args.v,
-							    .read_only = !fetch_locks(f),
+	repository_work_run(&f->w, &(struct restic_command){.op = RESTIC_RESTORE,
+							    .id = f->w.x->order.snapshot,
+							    .paths = paths,
+							    .verify = !f->trial,
+							    .no_cache = f->trial,
+							    .lock = fetch_locks(f),
 							    .dir = p ? p->stage : f->scratch,
 							    .dir_inode = st.st_ino,
 							    .dir_target = "/restore",
@@ -383,14 +382,13 @@ static void fetch_on_measured(void *arg, int status, struct buf *output, const s
 }
 
 /* Runs a command that describes the order's snapshot. */
-static void fetch_query(struct fetch *f, const char *command,
+static void fetch_query(struct fetch *f, enum restic_op op,
 			void (*done)(void *arg, int status, struct buf *output,
 				     const struct err *e))
 {
-	const char *args[] = {command, "--json", f->w.x->order.snapshot, NULL};
-
-	repository_work_run(&f->w, &(struct restic_command){.args = args,
-							    .read_only = !fetch_locks(f),
+	repository_work_run(&f->w, &(struct restic_command){.op = op,
+							    .id = f->w.x->order.snapshot,
+							    .lock = fetch_locks(f),
 							    .output_max = LIMIT_FETCH_LISTING,
 							    .done = done});
 }
@@ -441,7 +439,7 @@ static void fetch_on_listed(void *arg, int status, struct buf *output, const str
 	if (status == 0)
 		status = snapshot_check(arg, output, &failure);
 	if (fetch_advances(arg, status, &failure, false))
-		fetch_query(arg, "stats", fetch_on_measured);
+		fetch_query(arg, RESTIC_STATS, fetch_on_measured);
 }
 
 static void trial_on_waiting(void *arg, const struct err *why)
@@ -453,15 +451,14 @@ static void trial_on_waiting(void *arg, const struct err *why)
 static void trial_list(struct fetch *f)
 {
 	const struct volume_order *o = &f->w.x->order;
-	auto_free char *tags =
-		xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SLOT "%" PRIu64 ",%s%s", o->slot,
-			  o->stack ? RESTIC_TAG_STACK : RESTIC_TAG_SERVICE,
-			  o->stack ? o->stack : o->service_name);
-	const char *args[] = {"snapshots", "--json", "--no-cache", tags, NULL};
+	auto_free char *tags = xasprintf(RESTIC_TAG_SHOAL "," RESTIC_TAG_SLOT "%" PRIu64 ",%s%s",
+					 o->slot, o->stack ? RESTIC_TAG_STACK : RESTIC_TAG_SERVICE,
+					 o->stack ? o->stack : o->service_name);
 
-	repository_work_run(&f->w, &(struct restic_command){.args = args,
-							    .read_only = !fetch_locks(f),
-							    .output_max = LIMIT_REPOSITORY_LIST,
+	repository_work_run(&f->w, &(struct restic_command){.op = RESTIC_SNAPSHOTS,
+							    .with_tags = tags,
+							    .no_cache = true,
+							    .lock = fetch_locks(f),
 							    .waiting = trial_on_waiting,
 							    .done = fetch_on_listed});
 }
@@ -506,7 +503,7 @@ static void fetch_on_prepared(struct job *j)
 	if (f->trial)
 		trial_list(f);
 	else
-		fetch_query(f, "snapshots", fetch_on_listed);
+		fetch_query(f, RESTIC_SNAPSHOTS, fetch_on_listed);
 }
 
 static struct fetch *fetch_new(struct activity *x)

@@ -27,7 +27,7 @@ static bool variable_is_one_of(const char *variable, const char *const *names)
 	return *names;
 }
 
-static int variables_split(struct restic_access *a, char *text, const char *command, struct err *e)
+static int variables_split(struct restic_access *a, char *text, bool traced, struct err *e)
 {
 	for (struct text_lines l = TEXT_LINES(text, strlen(text)); text_line_next(&l);) {
 		char *line = text + (l.line - text);
@@ -50,7 +50,7 @@ static int variables_split(struct restic_access *a, char *text, const char *comm
 	}
 	*LIST_ADD(&a->env) = "SSL_CERT_DIR=" RESTIC_CA_DIR;
 	*LIST_ADD(&a->env) = "RESTIC_PROGRESS_FPS=1";
-	if (a->rest && str_is_one_of(command, (const char *[]){"backup", "prune", NULL}))
+	if (a->rest && traced)
 		*LIST_ADD(&a->env) = RESTIC_TRACE;
 	*LIST_ADD(&a->env) = NULL;
 	return 0;
@@ -66,7 +66,7 @@ static bool s3_url_has_bucket(const char *url)
 	return slash && slash[1];
 }
 
-int restic_access_init(struct restic_access *a, const struct repository *r, const char *command,
+int restic_access_init(struct restic_access *a, const struct repository *r, bool traced,
 		       struct err *e)
 {
 	*a = (struct restic_access){.size = r->url.n + r->environment.n + 2};
@@ -95,7 +95,7 @@ int restic_access_init(struct restic_access *a, const struct repository *r, cons
 		return err_set(e, -EINVAL, "the password contains a NUL byte; choose another");
 	if (str_is_set(r->id) && !restic_id_is_valid(r->id))
 		return err_set(e, -EINVAL, "the repository's ID is invalid");
-	return variables_split(a, a->text + r->url.n + 1, command, e);
+	return variables_split(a, a->text + r->url.n + 1, traced, e);
 }
 
 void restic_access_done(struct restic_access *a)
@@ -110,7 +110,7 @@ int engine_restic_check(const struct repository *r, struct err *e)
 	static const char *const proxies[] = {"HTTP_PROXY", "HTTPS_PROXY", "http_proxy",
 					      "https_proxy", NULL};
 	CLEANUP(restic_access_done) struct restic_access a;
-	int rc = restic_access_init(&a, r, "", e);
+	int rc = restic_access_init(&a, r, false, e);
 
 	if (rc == 0 && !a.path)
 		rc = restic_url_check(a.url, e);

@@ -17,8 +17,11 @@ struct restic_access {
 	LIST_OF(const char *) env; /* NAME=VALUE; ends with NULL */
 };
 
-/* Checks and splits the settings for a command of restic. Always call restic_access_done(). */
-int restic_access_init(struct restic_access *a, const struct repository *r, const char *command,
+/*
+ * Checks and splits the settings. `traced` is the property of the command (command.h). Always call
+ * restic_access_done().
+ */
+int restic_access_init(struct restic_access *a, const struct repository *r, bool traced,
 		       struct err *e);
 void restic_access_done(struct restic_access *a);
 /* Overwrites the credentials in a line of restic's output. */

@@ -234,21 +234,20 @@ static void save_on_line(void *arg, const char *line)
 
 static void save_stream(struct restic_image_run *r)
 {
-	auto_free char *host = xasprintf("--host=%s", r->swarm);
-	auto_free char *tags =
-		xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_IMAGE "%s", r->id);
-	const char *file = "--stdin-filename=" RESTIC_IMAGE_FILE;
-	const char *args[] = {"backup", "--json", "--force", host, tags, "--stdin", file, NULL};
+	auto_free char *tags = xasprintf(RESTIC_TAG_SHOAL "," RESTIC_TAG_IMAGE "%s", r->id);
 	auto_close int theirs = r->err.code ? -1 : run_connect(r);
 
 	if (theirs < 0) {
 		save_streamed(r);
 		return;
 	}
-	run_restic(r, &(struct restic_command){.args = args,
-					       .background = true,
-					       .input_fd = &theirs,
-					       .line = save_on_line});
+	run_restic(r, &(struct restic_command){
+			      .op = RESTIC_BACKUP,
+			      .backup = {.host = r->swarm, .tags = {&tags, 1}, .force = true},
+			      .file = RESTIC_IMAGE_FILE,
+			      .background = true,
+			      .input_fd = &theirs,
+			      .line = save_on_line});
 	run_work(r, save_write, save_streamed);
 }
 
@@ -358,15 +357,16 @@ static void load_find(struct job *j)
 
 static void load_stream(struct restic_image_run *r)
 {
-	const char *args[] = {"dump", r->snapshot, "/" RESTIC_IMAGE_FILE, NULL};
 	auto_close int theirs = r->err.code || !r->snapshot ? -1 : run_connect(r);
 
 	if (theirs < 0) {
 		run_end(r);
 		return;
 	}
-	run_restic(r,
-		   &(struct restic_command){.args = args, .read_only = true, .output_fd = &theirs});
+	run_restic(r, &(struct restic_command){.op = RESTIC_DUMP,
+					       .id = r->snapshot,
+					       .file = RESTIC_IMAGE_FILE,
+					       .output_fd = &theirs});
 	run_work(r, load_read, load_streamed);
 }
 

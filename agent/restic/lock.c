@@ -1,5 +1,5 @@
 /*
- * Tells stale locks from those of a host with a wrong clock; see restic_lock.h.
+ * Tells stale locks from those of a host with a wrong clock; see lock.h.
  */
 #include "agent/restic/lock.h"
 

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "agent/restic/command.h"
 #include "base/clock.h"
 #include "base/str.h"
 
@@ -69,13 +70,6 @@ static int cause_parse(const char *line)
 }
 
 /* ---- Work that was done in part ---- */
-
-/* The messages of other commands may quote the names of a volume's files. */
-static bool command_may_skip(const struct restic_report *r)
-{
-	return str_is_one_of(r->args->v[0],
-			     (const char *[]){"snapshots", "stats", "forget", "prune", NULL});
-}
 
 static bool command_names(const struct restic_report *r, const char *short_id)
 {
@@ -187,7 +181,8 @@ void restic_report_add(struct restic_report *r, char *line)
 	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
 	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&
 			   (!r->ssh_warned || strstr(line, "verification failed"));
-	if (command_may_skip(r))
+	/* The messages of other commands may quote the names of a volume's files. */
+	if (restic_ops[r->op].may_skip)
 		omission_parse(r, line);
 	line_shorten(line);
 }
@@ -200,7 +195,7 @@ int restic_report_status(const struct restic_report *r, int exit_status)
 		return -EUCLEAN;
 	if (exit_status <= 0)
 		return exit_status;
-	if (exit_status == EXIT_INCOMPLETE && str_same(r->args->v[0], "backup"))
+	if (exit_status == EXIT_INCOMPLETE && r->op == RESTIC_BACKUP)
 		return -ENODATA;
 	if (exit_status == EXIT_NO_REPOSITORY)
 		return -ENOENT;

@@ -6,8 +6,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/table/table.h"
+#include "agent/engine/engine_restic.h"
 
 #define RESTIC_HOST_BYTES 64
 #define RESTIC_SHORT_ID_LEN 8
@@ -15,6 +14,7 @@
 #define RESTIC_TRACE "DEBUG_FUNCS=logger.*.Save,logger.*.List,rest.*.listv?"
 
 struct restic_report {
+	enum restic_op op;
 	const struct strs *args; /* of the command; borrowed. It may end with NULL */
 	int cause;               /* the status (engine_restic.h) that a message stands for, or 0 */
 	char holder[RESTIC_HOST_BYTES];         /* the host name in a lock that it has run into */

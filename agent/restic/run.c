@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <utlist.h>
 
-#include "agent/engine/engine_restic.h"
 #include "agent/restic/access.h"
 #include "agent/restic/cache.h"
+#include "agent/restic/command.h"
 #include "agent/restic/lock.h"
 #include "agent/restic/report.h"
 #include "agent/tool/tool.h"
@@ -43,6 +43,8 @@ enum restic_step {
 struct restic {
 	struct engine *engine;
 	struct restic_command command; /* its pointers are replaced by the members below */
+	const struct restic_op_info *op;
+	bool read_only; /* it takes no lock */
 	struct repository repository;
 	struct restic_access access;
 	struct bytes new_password;
@@ -145,7 +147,7 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 		if (reasons[i].code == code)
 			why = reasons[i].why;
 	if (!r->err.code)
-		(void)err_set(&r->err, code, "restic %s on the repository: %s%s%s", r->args.v[0],
+		(void)err_set(&r->err, code, "restic %s on the repository: %s%s%s", r->op->name,
 			      why, *detail ? ": " : "", detail);
 }
 
@@ -224,7 +226,7 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 
 static bool restic_is_cleanup(const struct restic *r)
 {
-	return str_same(r->args.v[0], "unlock");
+	return r->command.op == RESTIC_UNLOCK;
 }
 
 static void cleanup_on_done(void *arg, int status, struct buf *output, const struct err *e)
@@ -248,7 +250,7 @@ static void cleanup_on_timer(uv_timer_t *timer)
 static void cleanup_start(const struct restic *killed)
 {
 	const struct restic_command unlock = {.repository = &killed->repository,
-					      .args = (const char *[]){"unlock", NULL},
+					      .op = RESTIC_UNLOCK,
 					      .timeout_ms = LIMIT_RESTIC_RELEASE_MS,
 					      .done = cleanup_on_done};
 
@@ -266,8 +268,7 @@ static bool restic_may_recover(const struct restic *r)
 	/* A listing takes no lock, so a retention can remove what it is about to read. */
 	if (r->report.snapshot_vanished)
 		return r->repeats < LIMIT_RESTIC_LIST_REPEATS;
-	return r->report.corrupt && !r->repeats && str_is_set(r->repository.id) &&
-	       !str_same(r->args.v[0], "check");
+	return r->report.corrupt && !r->repeats && str_is_set(r->repository.id) && !r->op->uncached;
 }
 
 /*
@@ -276,8 +277,7 @@ static bool restic_may_recover(const struct restic *r)
  */
 static bool listing_is_doubtful(const struct restic *r)
 {
-	return r->access.rest && !r->repeats && !r->err.code &&
-	       str_same(r->args.v[0], "snapshots") &&
+	return r->access.rest && !r->repeats && !r->err.code && r->command.op == RESTIC_SNAPSHOTS &&
 	       str_is_one_of(buf_text(&r->collected), (const char *[]){"[]\n", "null\n", NULL});
 }
 
@@ -314,7 +314,7 @@ static void restic_on_message(struct restic *r, char *line)
 /* Stops a command that has not seen the others' locks. A backup is repeated. */
 static void restic_on_locks_unseen(struct restic *r)
 {
-	if (!str_same(r->args.v[0], "prune")) {
+	if (r->command.op != RESTIC_PRUNE) {
 		tool_kill(r->tool);
 		return;
 	}
@@ -388,9 +388,7 @@ static void restic_end_stopped(struct restic *r, const char *errors)
 /* Removes the exclusive lock of a stalled or aborted command, which would block all backups. */
 static void restic_end_stalled(struct restic *r)
 {
-	if (r->step != STEP_COMMAND || r->command.read_only ||
-	    !str_is_one_of(r->args.v[0],
-			   (const char *[]){"forget", "prune", "check", "key", "tag", NULL})) {
+	if (r->step != STEP_COMMAND || r->read_only || !r->op->unlocks) {
 		restic_end(r);
 		return;
 	}
@@ -413,7 +411,7 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 	(void)uv_timer_stop(&r->timer);
 	if (r->step == STEP_COMMAND && exit_status < 0 &&
 	    (!r->reporting || r->aborted || exit_status == -ETIMEDOUT))
-		r->lock_left = !r->command.read_only && !restic_is_cleanup(r);
+		r->lock_left = !r->read_only && !restic_is_cleanup(r);
 	else if (r->step == STEP_UNLOCK && status == 0 && str_same(r->holder, r->host))
 		r->lock_left = false;
 	if (report->corrupt || status == -EIO)
@@ -488,19 +486,19 @@ static int restic_tool_start(struct restic *r, struct tool_config *c)
 
 	strs_add(&args, "--repository-file=/secrets/repository");
 	strs_add(&args, "--password-file=/secrets/password");
-	strs_add(&args,
-		 cached && !str_same(c->args[0], "check") ? "--cache-dir=/cache" : "--no-cache");
+	strs_add(&args, cached && !(r->step == STEP_COMMAND && r->op->uncached)
+				? "--cache-dir=/cache"
+				: "--no-cache");
 	if (str_is_set(repo->key))
 		*LIST_ADD(&args) = xasprintf("--key-hint=%s", repo->key);
-	if (r->command.read_only || r->step == STEP_IDENTIFY)
+	if (r->read_only || r->step == STEP_IDENTIFY)
 		strs_add(&args, "--no-lock");
 	while (*c->args)
 		strs_add(&args, *c->args++);
 	*LIST_ADD(&args) = NULL;
 	if (a->path)
-		mounts[c->n_mounts++] =
-			(struct tool_mount){a->path, "/repository", !r->command.read_only,
-					    str_same(r->args.v[0], "init"), 0};
+		mounts[c->n_mounts++] = (struct tool_mount){a->path, "/repository", !r->read_only,
+							    r->command.op == RESTIC_INIT, 0};
 	if (cached)
 		mounts[c->n_mounts++] = (struct tool_mount){cache, cache_target, true, false, 0};
 	if (r->dir && r->step == STEP_COMMAND) {
@@ -541,7 +539,7 @@ static void restic_step_start(struct restic *r)
 				.arg = r};
 	uint64_t now = clock_mono_ms();
 
-	r->report = (struct restic_report){.args = &r->args};
+	r->report = (struct restic_report){.op = r->command.op, .args = &r->args};
 	r->abandoned = r->reporting = false;
 	*r->last_message = '\0';
 	if (r->step == STEP_COMMAND) {
@@ -551,7 +549,7 @@ static void restic_step_start(struct restic *r)
 		c.input = r->input;
 		c.output = r->output;
 		c.output_line = r->command.line ? restic_on_output_line : NULL;
-		c.paced = str_same(r->args.v[0], "prune");
+		c.paced = r->command.op == RESTIC_PRUNE;
 		if (c.paced)
 			c.output_line = restic_on_prune_line;
 		c.output_buf = r->collected.max && r->output < 0 ? &r->collected : NULL;
@@ -622,16 +620,19 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 {
 	struct restic *r = xmalloc(sizeof *r);
 	struct repository repository = *c->repository;
-	bool identify = str_is_one_of(c->args[0], (const char *[]){"check", "unlock", NULL});
+	const struct restic_op_info *op = &restic_ops[c->op];
+	size_t output_max = c->output_max || c->line ? c->output_max : op->output_max;
 
 	*r = (struct restic){.engine = engine,
 			     .command = *c,
+			     .op = op,
+			     .read_only = !op->locks && !c->lock,
 			     .dir = xstrdup(c->dir),
 			     .dir_target = xstrdup(c->dir_target),
 			     .input = -1,
 			     .output = -1,
-			     .collected = BUF_SECRET(c->output_max),
-			     .step = identify ? STEP_IDENTIFY : STEP_COMMAND,
+			     .collected = BUF_SECRET(output_max),
+			     .step = op->identifies ? STEP_IDENTIFY : STEP_COMMAND,
 			     .deadline_ms =
 				     c->timeout_ms ? clock_mono_ms() + c->timeout_ms : UINT64_MAX};
 	if (c->password.n) {
@@ -642,13 +643,12 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 	if (c->new_password.n)
 		r->new_password = (struct bytes){secret_copy(c->new_password.p, c->new_password.n),
 						 c->new_password.n};
-	for (const char *const *arg = c->args; *arg; arg++)
-		strs_add(&r->args, *arg);
+	restic_arguments_add(c, &r->args);
 	*LIST_ADD(&r->args) = NULL;
-	if (r->repository.rehearsal && !c->read_only)
+	if (r->repository.rehearsal && !r->read_only)
 		(void)err_set(&r->err, -EROFS, REPOSITORY_REHEARSAL);
 	else
-		(void)restic_access_init(&r->access, &r->repository, r->args.v[0], &r->err);
+		(void)restic_access_init(&r->access, &r->repository, op->traced, &r->err);
 	restic_descriptors_open(r, c);
 	restic_host_choose(r);
 	DL_APPEND(runs, r);

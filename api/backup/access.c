@@ -118,14 +118,10 @@ static void keys_derive(struct backup_request *b)
 static void config_read(struct backup_request *b, struct bytes password, int expected,
 			backup_step *next)
 {
-	static const char *const args[] = {"cat", "config", NULL};
-
 	backup_command(b,
-		       &(struct restic_command){.args = args,
+		       &(struct restic_command){.op = RESTIC_CAT_CONFIG,
 						.password = password,
-						.read_only = true,
-						.timeout_ms = LIMIT_REPOSITORY_OPEN_MS,
-						.output_max = LIMIT_REPOSITORY_ACCESS},
+						.timeout_ms = LIMIT_REPOSITORY_OPEN_MS},
 		       expected, next);
 }
 
@@ -142,12 +138,11 @@ static void repository_created(struct backup_request *b)
 
 static void config_received(struct backup_request *b)
 {
-	static const char *const args[] = {"init", NULL};
-
 	if (b->status == 0)
 		backup_work(b, keys_derive, b->then);
 	else
-		backup_command(b, &(struct restic_command){.args = args, .password = b->password},
+		backup_command(b,
+			       &(struct restic_command){.op = RESTIC_INIT, .password = b->password},
 			       -EEXIST, repository_created);
 }
 
@@ -162,13 +157,6 @@ void backup_access_open(struct backup_request *b, bool create, backup_step *then
 
 static void key_tried(struct backup_request *b)
 {
-	static const char *const args[] = {"key",
-					   "add",
-					   "--user=" RESTIC_KEY_USER_NODES,
-					   "--new-password-file",
-					   RESTIC_NEW_PASSWORD_FILE,
-					   NULL};
-
 	if (b->status == 0)
 		b->then(b);
 	else if (b->access.repository.rehearsal)
@@ -178,7 +166,8 @@ static void key_tried(struct backup_request *b)
 	else
 		backup_command(
 			b,
-			&(struct restic_command){.args = args,
+			&(struct restic_command){.op = RESTIC_KEY_ADD,
+						 .user = RESTIC_KEY_USER_NODES,
 						 .password = b->password,
 						 .new_password = b->access.repository.password},
 			0, b->then);

@@ -182,23 +182,22 @@ static void step_done(void *arg, int status, struct buf *output, const struct er
 
 static void step_start(struct check_run *c, enum check_step step)
 {
-	bool checks = step == STEP_CHECK || step == STEP_CONFIRM;
-	auto_free char *subset = xasprintf("--read-data-subset=%u/%u", c->subset.n, c->subset.t);
-	const char *check[] = {"check", c->subset.t ? subset : NULL, NULL};
-	const char *list[] = {"list",
-			      step == STEP_PACKS    ? "packs"
-			      : step < STEP_INDEXES ? "snapshots"
-						    : "index",
-			      NULL};
+	static const enum restic_op ops[] = {
+		[STEP_PACKS] = RESTIC_LIST_PACKS,         [STEP_CHECK] = RESTIC_CHECK,
+		[STEP_SNAPSHOTS] = RESTIC_LIST_SNAPSHOTS, [STEP_RELIST] = RESTIC_LIST_SNAPSHOTS,
+		[STEP_INDEXES] = RESTIC_LIST_INDEX,       [STEP_CONFIRM] = RESTIC_CHECK,
+		[STEP_COMPARE] = RESTIC_LIST_INDEX};
+	bool checks = ops[step] == RESTIC_CHECK;
 
 	c->step = step;
 	c->findings = (struct restic_findings){0};
 	c->restic = engine_restic_run(
 		c->engine,
 		&(struct restic_command){.repository = &c->stored.repository,
-					 .args = checks ? check : list,
-					 .read_only = !checks || c->kind == CHECK_SCHEDULED ||
-						      c->stored.repository.rehearsal,
+					 .op = ops[step],
+					 .subset = {c->subset.n, checks ? c->subset.t : 0},
+					 .lock = checks && c->kind != CHECK_SCHEDULED &&
+						 !c->stored.repository.rehearsal,
 					 .background = true,
 					 .lock_wait_ms = LIMIT_CHECK_LOCK_MS,
 					 .line = checks ? NULL : check_on_line,

@@ -21,12 +21,9 @@ static void keys_list(struct backup_request *b, struct bytes password, const cha
 
 	repository.password = password;
 	repository.key = (char *)(uintptr_t)hint;
-	backup_command(
-		b,
-		&(struct restic_command){.repository = &repository,
-					 .args = (const char *[]){"key", "list", "--json", NULL},
-					 .output_max = LIMIT_REPOSITORY_ACCESS},
-		expected, next);
+	backup_command(b,
+		       &(struct restic_command){.repository = &repository, .op = RESTIC_KEY_LIST},
+		       expected, next);
 }
 
 /* Parses that listing, and returns the ID of the key that has opened it. For NULL, it responds. */
@@ -41,13 +38,11 @@ static const char *keys_read(struct backup_request *b, struct restic_keys *ret)
 static void key_add(struct backup_request *b, struct bytes password, const char *user,
 		    struct bytes new_password, int expected, backup_step *next)
 {
-	const char *args[] = {
-		"key", "add", "--user", user, "--new-password-file", RESTIC_NEW_PASSWORD_FILE,
-		NULL};
-
 	backup_command(b,
-		       &(struct restic_command){
-			       .args = args, .password = password, .new_password = new_password},
+		       &(struct restic_command){.op = RESTIC_KEY_ADD,
+						.user = user,
+						.password = password,
+						.new_password = new_password},
 		       expected, next);
 }
 
@@ -180,14 +175,12 @@ void backup_keys_enable(struct backup_request *b)
 /* ---- Rebuilding ---- */
 
 /* Runs a command whose failure leaves the recorded keys as they are. */
-static void refresh_run(struct backup_request *b, const char *const *args, backup_step *next)
+static void refresh_run(struct backup_request *b, enum restic_op op, backup_step *next)
 {
 	backup_command(b,
-		       &(struct restic_command){.args = args,
+		       &(struct restic_command){.op = op,
 						.password = b->password,
-						.read_only = !str_same(args[0], "key"),
-						.timeout_ms = LIMIT_REPOSITORY_OPEN_MS,
-						.output_max = LIMIT_REPOSITORY_ACCESS},
+						.timeout_ms = LIMIT_REPOSITORY_OPEN_MS},
 		       BACKUP_ANY_ERROR, next);
 }
 
@@ -212,7 +205,7 @@ static void refresh_listed(struct backup_request *b)
 		gone |= !listed;
 	}
 	if (b->status == 0 && gone)
-		refresh_run(b, (const char *[]){"key", "list", "--json", NULL}, refresh_identified);
+		refresh_run(b, RESTIC_KEY_LIST, refresh_identified);
 	else
 		b->then(b);
 }
@@ -221,7 +214,7 @@ void backup_keys_refresh(struct backup_request *b, backup_step *then)
 {
 	b->then = then;
 	if (b->access.keys.user.n)
-		refresh_run(b, (const char *[]){"list", "keys", NULL}, refresh_listed);
+		refresh_run(b, RESTIC_LIST_KEYS, refresh_listed);
 	else
 		then(b);
 }

@@ -100,16 +100,16 @@ static bool snapshot_is_state(const struct restic_snapshot *s, const void *arg)
 static void state_fetch(struct backup_request *b)
 {
 	const struct restic_snapshot *s = backup_snapshot_choose(b, NULL, snapshot_is_state, NULL);
-	const char *args[] = {"dump", s ? s->id : NULL, "/" REPOSITORY_STATE_FILE, NULL};
 
 	b->report.state = table_dup(&restic_snapshot_table, s);
 	if (!s)
 		api_reply_error(b->r, &b->r->err);
 	else
 		backup_command(b,
-			       &(struct restic_command){.args = args,
+			       &(struct restic_command){.op = RESTIC_DUMP,
+							.id = s->id,
+							.file = REPOSITORY_STATE_FILE,
 							.password = b->password,
-							.read_only = true,
 							.output_max = LIMIT_SNAPSHOT},
 			       0, state_received);
 }

@@ -193,13 +193,14 @@ static void list_on_retry(void *arg, const char *snapshot)
 
 static void list_received(struct backup_request *b);
 
-static void list_run(struct backup_request *b, const char *const *args, int expected)
+/* Lists the snapshots with the IDs in `others`, or else all of Shoal's. */
+static void list_run(struct backup_request *b, int expected)
 {
 	backup_command(b,
-		       &(struct restic_command){.args = args,
+		       &(struct restic_command){.op = RESTIC_SNAPSHOTS,
+						.ids = b->others,
+						.with_tags = b->others.n ? NULL : RESTIC_TAG_SHOAL,
 						.password = b->password,
-						.read_only = true,
-						.output_max = LIMIT_REPOSITORY_LIST,
 						.retries = list_on_retry},
 		       expected, list_received);
 }
@@ -218,15 +219,8 @@ static void list_on_id(void *arg, const char *line)
 /* Lists the snapshots that are not failing, by their IDs. */
 static void list_others(struct backup_request *b)
 {
-	CLEANUP(strs_done) struct strs args = {0};
-
-	strs_add(&args, "snapshots");
-	strs_add(&args, "--json");
-	STRS_EACH (id, &b->others)
-		strs_add(&args, id);
-	*LIST_ADD(&args) = NULL;
 	if (b->others.n)
-		list_run(b, (const char *const *)args.v, BACKUP_ANY_ERROR);
+		list_run(b, BACKUP_ANY_ERROR);
 	else
 		list_restrict(b);
 }
@@ -234,15 +228,12 @@ static void list_others(struct backup_request *b)
 /* restic prints nothing if it is stopped while it retries a file, so the others are then named. */
 static void list_received(struct backup_request *b)
 {
-	static const char *const args[] = {"list", "snapshots", NULL};
-
 	strs_done(&b->others);
 	if (b->status == -EUCLEAN && !b->output.len && b->failing.n &&
 	    b->relistings++ < LIMIT_REPOSITORY_RELISTINGS)
 		backup_command(b,
-			       &(struct restic_command){.args = args,
+			       &(struct restic_command){.op = RESTIC_LIST_SNAPSHOTS,
 							.password = b->password,
-							.read_only = true,
 							.line = list_on_id},
 			       BACKUP_ANY_ERROR, list_others);
 	else
@@ -251,10 +242,8 @@ static void list_received(struct backup_request *b)
 
 static void list_start(struct backup_request *b, int expected, backup_step *then)
 {
-	static const char *const args[] = {"snapshots", "--json", "--tag=" RESTIC_TAG_SHOAL, NULL};
-
 	b->then = then;
-	list_run(b, args, expected);
+	list_run(b, expected);
 }
 
 void backup_list(struct backup_request *b, backup_step *then)

@@ -109,7 +109,6 @@ static void chosen_tried(struct backup_request *b)
 {
 	bool searches = !b->state && b->states_read < LIMIT_STATE_KEY_SEARCH;
 	const struct restic_snapshot *s = searches ? other_find(b, b->states_read) : NULL;
-	const char *args[] = {"dump", s ? s->id : NULL, "/" REPOSITORY_STATE_FILE, NULL};
 
 	store_free(TAKE_PTR(b->other_state));
 	b->states_read++;
@@ -125,9 +124,10 @@ static void chosen_tried(struct backup_request *b)
 			b->report.state->id);
 	else /* a damaged state is skipped */
 		backup_command(b,
-			       &(struct restic_command){.args = args,
+			       &(struct restic_command){.op = RESTIC_DUMP,
+							.id = s->id,
+							.file = REPOSITORY_STATE_FILE,
 							.password = b->password,
-							.read_only = true,
 							.output_max = LIMIT_SNAPSHOT},
 			       -EIO, file_received);
 }

@@ -59,7 +59,7 @@ bool maintenance_retention(const struct service *svc, struct retention *ret)
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 
-void maintenance_origin_tags_add(const struct store *s, struct strs *args)
+void maintenance_origin_tags_add(const struct store *s, struct strs *tags)
 {
 	const struct swarm_repository *r = store_repository(s);
 	const char *origin = NULL;
@@ -68,9 +68,8 @@ void maintenance_origin_tags_add(const struct store *s, struct strs *args)
 		if (!str_same(id, store_cluster(s)->o.id)) /* a take-over keeps the ID */
 			origin = id;
 	if (origin)
-		*LIST_ADD(args) =
-			xasprintf("--tag=" RESTIC_TAG_ORIGIN "%s," RESTIC_TAG_REBUILT "%" PRId64,
-				  origin, (int64_t)(r->rebuilt / NS_PER_SEC));
+		*LIST_ADD(tags) = xasprintf(RESTIC_TAG_ORIGIN "%s," RESTIC_TAG_REBUILT "%" PRId64,
+					    origin, (int64_t)(r->rebuilt / NS_PER_SEC));
 }
 
 /* In a damaged repository, the old snapshots may be the only ones that can be restored. */

@@ -40,8 +40,8 @@ int64_t maintenance_backup_resumes(const struct store *s, const struct service *
 /* Likewise for the slot's scheduled verifications, which also keep retention waiting. */
 int64_t maintenance_verification_resumes(const struct store *s, const struct service *svc,
 					 const struct slot_verification *v, int64_t now_ns);
-/* Adds the arguments of `restic backup` that say which swarm this one was rebuilt from, if any. */
-void maintenance_origin_tags_add(const struct store *s, struct strs *args);
+/* Adds the tags of a state's snapshot that say which swarm this one was rebuilt from, if any. */
+void maintenance_origin_tags_add(const struct store *s, struct strs *tags);
 /* Returns whether retention and pruning are suspended. */
 bool maintenance_keeps_all(const struct swarm_repository *r);
 /* Returns whether only a lock has stopped the latest retention. */

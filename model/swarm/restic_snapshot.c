@@ -3,8 +3,6 @@
  */
 #include "model/swarm/restic_snapshot.h"
 
-#include <inttypes.h>
-
 #include "base/clock.h"
 #include "base/str.h"
 #include "model/value/host_path.h"
@@ -228,10 +226,9 @@ int restic_snapshot_order(const void *left, const void *right)
 
 /* A new repository starts from the date, so that snapshots copied from its predecessor come first.
  */
-char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_ns)
+uint64_t restic_sequence_next(const struct restic_snapshots *list, int64_t now_ns)
 {
-	return xasprintf("--tag=" RESTIC_TAG_SEQUENCE "%" PRIu64,
-			 list->n ? list->v[list->n - 1].sequence + 1 : sequence_of_date(now_ns));
+	return list->n ? list->v[list->n - 1].sequence + 1 : sequence_of_date(now_ns);
 }
 
 /* ---- The list ---- */

@@ -94,11 +94,8 @@ int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots
 void restic_snapshots_done(struct restic_snapshots *list);
 /* Compares two snapshots by the order in which they were taken, for qsort(). */
 int restic_snapshot_order(const void *left, const void *right);
-/*
- * Returns the tag with the number of the next snapshot, as an argument of `restic backup`. `list`
- * must have all snapshots of the repository. The caller frees it.
- */
-char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_ns);
+/* Returns the number of the next snapshot. `list` must have all snapshots of the repository. */
+uint64_t restic_sequence_next(const struct restic_snapshots *list, int64_t now_ns);
 /* Returns the tag with which a state names an image's ID, without its prefix. The caller frees it.
  */
 char *restic_needs_value(const char *image);

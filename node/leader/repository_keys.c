@@ -98,17 +98,16 @@ static void check_on_done(void *arg, int status, struct buf *output, const struc
 		k->next(k, output);
 }
 
-static void check_run(struct key_check *k, const char *const *args, check_step *next)
+static void check_run(struct key_check *k, enum restic_op op, const char *id, check_step *next)
 {
 	k->next = next;
-	k->restic = engine_restic_run(
-		k->engine, &(struct restic_command){.repository = &k->repository,
-						    .args = args,
-						    .read_only = !str_same(args[0], "key"),
-						    .output_max = LIMIT_REPOSITORY_ACCESS,
-						    .error_line = check_on_error_line,
-						    .done = check_on_done,
-						    .arg = k});
+	k->restic = engine_restic_run(k->engine,
+				      &(struct restic_command){.repository = &k->repository,
+							       .op = op,
+							       .id = id,
+							       .error_line = check_on_error_line,
+							       .done = check_on_done,
+							       .arg = k});
 }
 
 static void check_advance(struct key_check *k);
@@ -158,12 +157,11 @@ static void check_advance(struct key_check *k)
 	const struct strs *ids = &k->keys.superseded;
 
 	if (unread && !restic_id_is_valid(unread))
-		check_run(k, (const char *[]){"list", "keys", NULL}, ids_listed);
+		check_run(k, RESTIC_LIST_KEYS, NULL, ids_listed);
 	else if (unread)
-		check_run(k, (const char *[]){"cat", "key", unread, NULL}, key_read);
+		check_run(k, RESTIC_CAT_KEY, unread, key_read);
 	else if (k->removes && ids->n)
-		check_run(k, (const char *[]){"key", "remove", ids->v[ids->n - 1], NULL},
-			  key_removed);
+		check_run(k, RESTIC_KEY_REMOVE, ids->v[ids->n - 1], key_removed);
 	else
 		check_end(k, NULL);
 }
@@ -202,7 +200,7 @@ struct key_check *key_check_start(struct engine *engine, const struct swarm_repo
 {
 	struct key_check *k = check_new(engine, r, done, arg);
 
-	check_run(k, (const char *[]){"key", "list", "--json", NULL}, keys_listed);
+	check_run(k, RESTIC_KEY_LIST, NULL, keys_listed);
 	return k;
 }
 
@@ -227,7 +225,7 @@ struct key_check *key_probe_start(struct engine *engine, const struct swarm_repo
 	struct key_check *k = check_new(engine, r, done, arg);
 
 	k->probes = true;
-	check_run(k, (const char *[]){"list", "keys", NULL}, probe_listed);
+	check_run(k, RESTIC_LIST_KEYS, NULL, probe_listed);
 	return k;
 }
 

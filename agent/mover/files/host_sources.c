@@ -50,7 +50,7 @@ void host_path_aliases_add(const struct volume_order *o, const char *path, const
 			strmap_set(ret, names[i], "");
 }
 
-char *host_paths_tag_argument(const struct engine *engine, const struct volume_order *o)
+char *host_paths_tag(const struct engine *engine, const struct volume_order *o)
 {
 	auto_buf text = BUF_INIT(SIZE_MAX);
 	char digest[2 * TAG_BYTES + 1];
@@ -62,7 +62,7 @@ char *host_paths_tag_argument(const struct engine *engine, const struct volume_o
 			(void)buf_addf(&text, "\n%s", volume->key);
 	crypto_sha256(buf_text(&text), text.len, hash);
 	hex_encode(hash, TAG_BYTES, digest);
-	return xasprintf("--tag=paths=%s", digest);
+	return xasprintf("paths=%s", digest);
 }
 
 bool name_is_of_restore(const char *name)

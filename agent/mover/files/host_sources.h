@@ -43,11 +43,11 @@ char *host_path_resolve(const char *path, struct err *e);
 void host_path_aliases_add(const struct volume_order *o, const char *path, const char *real,
 			   struct strmap *ret);
 /*
- * Returns restic's argument that gives these host paths on this host a series of their own. The
+ * Returns the tag that gives these host paths on this host a series of their own. The
  * history does not tell them apart, so the backups of another path, or of an empty directory on
  * another node, would otherwise displace those of the data. The caller frees it. It does not block.
  */
-char *host_paths_tag_argument(const struct engine *engine, const struct volume_order *o);
+char *host_paths_tag(const struct engine *engine, const struct volume_order *o);
 /* Returns whether the name is that of a directory which a restore has created. */
 bool name_is_of_restore(const char *name);
 /* Returns whether a scan of a host path leaves out the directory. */

@@ -23,7 +23,7 @@ static void messages_read(const char *text)
 {
 	const struct strs args = {.v = (char *[]){(char[]){"forget"}, (char[]){"01234567"}},
 				  .n = 2};
-	struct restic_report report = {.args = &args};
+	struct restic_report report = {.op = RESTIC_FORGET, .args = &args};
 	struct restic_findings findings = {0};
 	auto_buf description = BUF_INIT(ERR_MSG_MAX);
 	auto_free char *lines = xstrdup(text);
@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			assert(!strchr(volume, '/'));
 	}
 	(void)engine_restic_check(&r, NULL);
-	if (restic_access_init(&access, &r, "backup", NULL) == 0) {
+	if (restic_access_init(&access, &r, true, NULL) == 0) {
 		restic_access_hide(&access, text);
 		assert(strlen(text) == len);
 	}

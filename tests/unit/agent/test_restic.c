@@ -12,7 +12,6 @@
 #include "base/timers.h"
 
 #define BYTES(text) ((struct bytes){(uint8_t *)(uintptr_t)(text), strlen(text)})
-#define ARGS(...) ((const char *[]){__VA_ARGS__, NULL})
 
 static struct repository repository;
 static char location[256], id[65], output[4096];
@@ -63,9 +62,9 @@ static int setup(void **state)
 	(void)snprintf(location, sizeof location, "%s", in_dir("repository"));
 	repository = (struct repository){
 		.location = location, .url = BYTES(location), .password = BYTES("first password")};
-	assert_int_equal(RUN(.args = ARGS("cat", "config")), -ENOENT);
-	assert_ok(RUN(.args = ARGS("init")), &err);
-	assert_ok(RUN(.args = ARGS("cat", "config"), .read_only = true), &err);
+	assert_int_equal(RUN(.op = RESTIC_CAT_CONFIG), -ENOENT);
+	assert_ok(RUN(.op = RESTIC_INIT), &err);
+	assert_ok(RUN(.op = RESTIC_CAT_CONFIG), &err);
 	assert_int_equal(sscanf(strstr(output, "\"id\""), "\"id\": \"%64[0-9a-f]", id), 1);
 	repository.id = id;
 	return 0;
@@ -79,30 +78,28 @@ static void test_failures_are_told_apart(void **state)
 
 	empty.url = BYTES(in_dir("unmounted"));
 	assert_int_equal(mkdir(in_dir("unmounted"), 0700), 0);
-	assert_int_equal(RUN(.args = ARGS("snapshots"), .repository = &empty), -ENOENT);
+	assert_int_equal(RUN(.op = RESTIC_SNAPSHOTS, .lock = true, .repository = &empty), -ENOENT);
 	assert_contains(err.msg, "that it is mounted");
-	assert_int_equal(RUN(.args = ARGS("init")), -EEXIST);
-	assert_int_equal(RUN(.args = ARGS("snapshots"), .password = BYTES("wrong")), -EKEYREJECTED);
-	assert_int_equal(RUN(.args = ARGS("cat", "config"), .output_max = 10), -EMSGSIZE);
-	assert_int_equal(RUN(.args = ARGS("snapshots"), .timeout_ms = 1), -ETIMEDOUT);
-	engine_restic_cancel(start((struct restic_command){.args = ARGS("snapshots")}));
+	assert_int_equal(RUN(.op = RESTIC_INIT), -EEXIST);
+	assert_int_equal(RUN(.op = RESTIC_SNAPSHOTS, .lock = true, .password = BYTES("wrong")),
+			 -EKEYREJECTED);
+	assert_int_equal(RUN(.op = RESTIC_CAT_CONFIG, .output_max = 10), -EMSGSIZE);
+	assert_int_equal(RUN(.op = RESTIC_SNAPSHOTS, .lock = true, .timeout_ms = 1), -ETIMEDOUT);
+	engine_restic_cancel(start((struct restic_command){.op = RESTIC_SNAPSHOTS, .lock = true}));
 	assert_int_equal(finish(), -ECANCELED);
 
 	(void)snprintf(other_id, sizeof other_id, "%064d", 0);
 	other = repository;
 	other.id = other_id;
-	assert_int_equal(RUN(.args = ARGS("snapshots"), .repository = &other, .read_only = true),
-			 -ESTALE);
-	assert_int_equal(RUN(.args = ARGS("check"), .repository = &other), -ESTALE);
+	assert_int_equal(RUN(.op = RESTIC_SNAPSHOTS, .repository = &other), -ESTALE);
+	assert_int_equal(RUN(.op = RESTIC_CHECK, .lock = true, .repository = &other), -ESTALE);
 }
 
 static void test_a_second_password_reads_what_the_first_has_saved(void **state)
 {
-	assert_ok(RUN(.args = ARGS("key", "add", "--new-password-file", RESTIC_NEW_PASSWORD_FILE),
-		      .new_password = BYTES("second password")),
-		  &err);
-	assert_ok(RUN(.args = ARGS("backup", "--stdin"), .input = BYTES("the data")), &err);
-	assert_ok(RUN(.args = ARGS("dump", "latest", "/stdin"), .read_only = true,
+	assert_ok(RUN(.op = RESTIC_KEY_ADD, .new_password = BYTES("second password")), &err);
+	assert_ok(RUN(.op = RESTIC_BACKUP, .file = "stdin", .input = BYTES("the data")), &err);
+	assert_ok(RUN(.op = RESTIC_DUMP, .id = "latest", .file = "stdin",
 		      .password = BYTES("second password")),
 		  &err);
 	assert_string_equal(output, "the data");
@@ -113,7 +110,7 @@ static struct restic *wait_for_backup(int input)
 {
 	size_t before = count("repository/locks/*");
 	struct restic *backup = start(
-		(struct restic_command){.args = ARGS("backup", "--stdin"), .input_fd = &input});
+		(struct restic_command){.op = RESTIC_BACKUP, .file = "stdin", .input_fd = &input});
 
 	while (count("repository/locks/*[0-9a-f]") == before || count("repository/locks/*-tmp-*")) {
 		(void)uv_run(&loop, UV_RUN_NOWAIT);
@@ -130,11 +127,11 @@ static void test_a_live_lock_stays_and_is_waited_for(void **state)
 	wait_for_backup(ends[0]);
 	assert_ok(timers_configure("restic-lock=1500ms", &err), &err);
 	waits = 0;
-	assert_int_equal(RUN(.args = ARGS("prune")), -EBUSY);
+	assert_int_equal(RUN(.op = RESTIC_PRUNE), -EBUSY);
 	assert_contains(err.msg, "is already locked by PID");
 	assert_int_equal(count("repository/locks/*"), 1);
 	assert_ok(timers_configure("", &err), &err);
-	assert_ok(RUN(.args = ARGS("snapshots"), .read_only = true), &err);
+	assert_ok(RUN(.op = RESTIC_SNAPSHOTS), &err);
 	assert_int_equal(write(ends[1], "x", 1), 1);
 	close(ends[0]);
 	close(ends[1]);
@@ -155,7 +152,7 @@ static void test_the_lock_of_a_killed_daemon_is_removed_at_once(void **state)
 	assert_int_equal(waitpid(daemon, NULL, 0), daemon);
 	assert_int_equal(count("repository/locks/*"), 1);
 	waits = 0;
-	assert_ok(RUN(.args = ARGS("check")), &err);
+	assert_ok(RUN(.op = RESTIC_CHECK, .lock = true), &err);
 	assert_int_equal(waits, 0);
 	assert_int_equal(count("repository/locks/*"), 0);
 	close(ends[0]);
@@ -180,14 +177,14 @@ static void test_the_cache_is_limited_and_only_for_one_repository(void **state)
 {
 	auto_free char *big = xasprintf("restic/%s/big", id);
 
-	assert_ok(RUN(.args = ARGS("snapshots"), .read_only = true), &err);
+	assert_ok(RUN(.op = RESTIC_SNAPSHOTS), &err);
 	assert_int_equal(mkdir(in_dir("restic/former"), 0700), 0);
 	file_put(big, "", 0600);
-	assert_ok(RUN(.args = ARGS("version")), &err);
+	assert_ok(RUN(.op = RESTIC_VERSION), &err);
 	assert_int_equal(count("restic/*"), 1);
 	assert_int_equal(count(big), 1);
 	assert_int_equal(truncate(in_dir(big), LIMIT_RESTIC_CACHE + 1), 0);
-	assert_ok(RUN(.args = ARGS("version")), &err);
+	assert_ok(RUN(.op = RESTIC_VERSION), &err);
 	assert_int_equal(count(big), 0);
 }
 
@@ -196,12 +193,12 @@ static void test_only_the_damaged_files_of_the_cache_are_removed(void **state)
 	auto_free char *indexes = xasprintf("restic/%s/index/*/*", id);
 	glob_t found = {0};
 
-	assert_ok(RUN(.args = ARGS("backup", "--stdin"), .input = BYTES("one")), &err);
-	assert_ok(RUN(.args = ARGS("backup", "--stdin"), .input = BYTES("two")), &err);
+	assert_ok(RUN(.op = RESTIC_BACKUP, .file = "stdin", .input = BYTES("one")), &err);
+	assert_ok(RUN(.op = RESTIC_BACKUP, .file = "stdin", .input = BYTES("two")), &err);
 	assert_int_equal(glob(in_dir(indexes), 0, NULL, &found), 0);
 	assert_true(found.gl_pathc > 1);
 	assert_int_equal(truncate(found.gl_pathv[0], 50), 0);
-	assert_ok(RUN(.args = ARGS("version")), &err);
+	assert_ok(RUN(.op = RESTIC_VERSION), &err);
 	assert_int_equal(access(found.gl_pathv[0], F_OK), -1);
 	assert_int_equal(count(indexes), found.gl_pathc - 1);
 	globfree(&found);

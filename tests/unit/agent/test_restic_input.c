@@ -120,7 +120,7 @@ static void test_credentials_are_hidden_in_messages(void **state)
 	CLEANUP(restic_access_done) struct restic_access a;
 	char line[] = "user:pa@ss@host:8000 token word token password";
 
-	assert_int_equal(restic_access_init(&a, &r, "backup", NULL), 0);
+	assert_int_equal(restic_access_init(&a, &r, true, NULL), 0);
 	restic_access_hide(&a, line);
 	assert_string_equal(line, "user:*****@host:8000 ***** **** ***** password");
 }

@@ -28,7 +28,8 @@ int wrap_tool_start(struct engine *owner, const struct tool_config *c, struct to
 {
 	tool = *c;
 	for (const char *const *arg = c->args; *arg; arg++)
-		(void)snprintf(verb, sizeof verb, "%s", *arg);
+		if (**arg != '-')
+			(void)snprintf(verb, sizeof verb, "%s", *arg);
 	*ret = (struct tool *)&tool;
 	return 0;
 }
@@ -44,7 +45,7 @@ static void on_done(void *arg, int status, struct buf *output, const struct err 
 	result = *e;
 }
 
-static struct restic *run(const char *command)
+static struct restic *run(enum restic_op op)
 {
 	static char url[] = "rest:http://server/", id[] = "0123456789abcdef";
 	struct restic *r;
@@ -59,7 +60,7 @@ static struct restic *run(const char *command)
 		&engine,
 		&(struct restic_command){
 			.repository = &(struct repository){.url = {(uint8_t *)url, strlen(url)}},
-			.args = (const char *[]){command, NULL},
+			.op = op,
 			.done = on_done});
 	job->done(job);
 	return r;
@@ -78,7 +79,7 @@ static void finish(void)
 /* Cancels a backup, whose caller learns that before the lock is removed. */
 static void backup_cancel(void)
 {
-	engine_restic_cancel(run("backup"));
+	engine_restic_cancel(run(RESTIC_BACKUP));
 	tool.done(tool.arg, -ECANCELED, "");
 	LOOP_UNTIL(&loop, result.code);
 	assert_int_equal(result.code, -ECANCELED);
@@ -91,7 +92,7 @@ static void backup_cancel(void)
 
 static void the_release_of_a_stalled_commands_lock_is_given_up(void **state)
 {
-	(void)run("prune");
+	(void)run(RESTIC_PRUNE);
 	tool.done(tool.arg, -ETIMEDOUT, "");
 	assert_string_equal(verb, "unlock");
 	assert_after(&loop, LIMIT_RESTIC_RELEASE_MS, 0, killed);
@@ -111,7 +112,7 @@ static void a_lock_that_only_looks_stale_is_not_removed_after_a_cancellation(voi
 	char lines[][80] = {"repository is already locked exclusively by PID 7 on elsewhere",
 			    "lock was created at 2027-01-04 12:27:22 (40m0s ago)",
 			    "storage ID 18ae6652"};
-	struct restic *r = run("backup");
+	struct restic *r = run(RESTIC_BACKUP);
 
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
 		tool.error_line(tool.arg, lines[i]);

@@ -142,14 +142,14 @@ static char *series_of(char *host, const char *path)
 {
 	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
 	struct volume_order o = {0};
-	auto_free char *argument = NULL, *json = NULL;
+	auto_free char *tag = NULL, *json = NULL;
 
 	strmap_set(&o.volumes, path, "");
-	argument = host_paths_tag_argument(&(struct engine){.id = host}, &o);
+	tag = host_paths_tag(&(struct engine){.id = host}, &o);
 	strmap_done(&o.volumes);
 	json = xasprintf("[{\"id\":\"%064d\",\"hostname\":\"swarm\",\"tags\":[\"shoal\","
 			 "\"service=db\",\"slot=1\",\"history=h\",\"%s\"]}]",
-			 0, argument + strlen("--tag="));
+			 0, tag);
 	assert_ok(restic_snapshots_parse(json, strlen(json), &list, &e), &e);
 	assert_int_equal(list.n, 1);
 	return xstrdup(list.v[0].series);

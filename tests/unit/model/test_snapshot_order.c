@@ -42,11 +42,9 @@ static const char *order_of(const struct row *rows)
 }
 #define ORDER(...) order_of((const struct row[]){__VA_ARGS__, {0}})
 
-static void assert_next(const char *expected)
+static void assert_next(uint64_t expected)
 {
-	auto_free char *argument = restic_sequence_argument(&list, 5 * NS_PER_SEC);
-
-	assert_string_equal(argument + strlen("--tag=" RESTIC_TAG_SEQUENCE), expected);
+	assert_int_equal(restic_sequence_next(&list, 5 * NS_PER_SEC), expected);
 	restic_snapshots_done(&list);
 }
 
@@ -55,14 +53,14 @@ static void test_numbers_decide_and_dates_only_break_ties(void **state)
 	assert_string_equal(ORDER({'1', 2020, "sequence=10", 0}, {'2', 2030, "sequence=9", 0},
 				  {'3', 2019, "sequence=10", 0}),
 			    "231");
-	assert_next("11");
-	assert_next("5000");
+	assert_next(11);
+	assert_next(5000);
 }
 
 static void test_a_new_number_follows_a_postdated_snapshot_of_an_older_release(void **state)
 {
 	assert_string_equal(ORDER({'1', 2030, NULL, 0}, {'2', 2020, NULL, 0}), "21");
-	assert_next("1893456000001");
+	assert_next(1893456000001);
 	assert_string_equal(ORDER({'3', 2021, "sequence=1893456000001", 0}, {'1', 2030, NULL, 0}),
 			    "13");
 	restic_snapshots_done(&list);
