@@ -2,7 +2,7 @@
  * The part of `backup enable` and `backup password` that prepares the repository's keys.
  *
  * It only adds keys. The leader removes the superseded ones later; see
- * node/leader/repository_keys.h.
+ * node/leader/backup/keys.c.
  */
 #pragma once
 

@@ -51,7 +51,7 @@ static void removal_warn(struct control *c, const struct known_person *p)
 
 /*
  * Makes a backup of the state due, so that a rebuild from the newest one knows of the removal.
- * The repository's new version also restarts a backup that is running.
+ * A backup that is running may lack the removal, so it starts again.
  */
 static void state_backup_request(struct control *c)
 {
@@ -62,6 +62,7 @@ static void state_backup_request(struct control *c)
 		return;
 	next = object_clone(&old->o);
 	next->state.ended = 0;
+	next->invalidated = store_version(c->view);
 	changes_update(c->out, &old->o, &next->o, c->now_ns);
 }
 

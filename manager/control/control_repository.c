@@ -88,6 +88,7 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 	next.earlier_state_keys = merged.earlier_state_keys;
 	/* Without the results of earlier runs, the leader backs up the state at once. */
 	next.state = next.prune = (struct repository_run){0};
+	next.invalidated = store_version(c->view);
 	if (old && !str_same(old->repository.id, given->repository.id)) {
 		next.images = NULL;
 		next.highest_dated = NULL;
@@ -179,65 +180,85 @@ static void verifications_lose(struct control *c, const struct strs *missing)
 	}
 }
 
-/* A check takes long, so it names its repository by the ID, and not by the object's version. */
-static int check_record(struct control *c, const struct swarm_repository *old,
-			const struct swarm_repository *given, struct err *e)
+static void check_record(struct control *c, struct swarm_repository *next,
+			 const struct swarm_repository *given)
 {
 	struct repository_check result = given->check; /* shallow copy */
-	struct swarm_repository *next;
 
-	if (!str_same(old->repository.id, given->repository.id))
-		return err_set(e, -ESTALE, "the repository was replaced during the check");
-	if (control_feature_need(c, FEATURE_BACKUP_CHECKS, "storing a check's result", e) < 0)
-		return e->code;
-	next = object_clone(&old->o);
 	result.missing = (struct strs){0};
 	repository_still_missing(c->view, &given->check.missing, &result.missing);
 	repository_check_record(&next->check, &result, c->now_ns);
 	image_backups_lose(next->images, &given->check.missing);
 	verifications_lose(c, &given->check.missing);
 	strs_done(&result.missing);
-	if (given->keys.fault && old->keys.checked) /* a new password has cleared `checked` */
+	if (given->keys.fault && next->keys.checked) /* a new password has cleared `checked` */
 		str_set(&next->keys.fault, given->keys.fault);
-	changes_update(c->out, &old->o, &next->o, c->now_ns);
-	return 0;
 }
 
+static void images_replace(struct swarm_repository *next, struct image_backups *images)
+{
+	table_free(&image_backups_table, next->images);
+	next->images = images;
+}
+
+/* Records what a backup of the state, a retention or a check of the keys has found. */
+static void maintenance_record(struct control *c, struct swarm_repository *next,
+			       const struct swarm_repository *given)
+{
+	run_record(&next->state, &given->state);
+	run_record(&next->prune, &given->prune);
+	if (given->state.snapshot && !given->state.error)
+		str_set(&next->state.snapshot, given->state.snapshot);
+	if (given->images && !given->state.error)
+		images_replace(next, image_backups_after_state(c->view, given->images));
+	if (given->keys.checked) {
+		table_done(&repository_keys_table, &next->keys);
+		table_copy(&repository_keys_table, &next->keys, &given->keys);
+	}
+	if (given->pruned)
+		next->pruned = given->pruned;
+	/*
+	 * If the first listing has snapshots of this swarm, the swarm has used the repository
+	 * before. Damage that a check found then was forgotten when it stopped, so a check must
+	 * look again.
+	 */
+	if (!next->highest_date && given->highest_dated)
+		repository_check_expedite(&next->check, c->now_ns);
+	if (given->highest_date) {
+		next->highest_date = given->highest_date;
+		str_set(&next->highest_dated, given->highest_dated);
+	}
+}
+
+/*
+ * Records the result of one of the leader's jobs, or of `shoal backup check`.
+ *
+ * Jobs run side by side, so the object has usually changed since one of them began. A result
+ * therefore has only the parts that its job has produced, and they are applied to the present
+ * object. What a check or an upload of an image has found stays true for its repository. Any other
+ * result depends on the password or the state, so its `version` must be the object's `invalidated`.
+ */
 int control_repository_result(struct control *c, const struct control_request *r, struct err *e)
 {
-	const struct swarm_repository *old = store_repository(c->view);
+	const struct swarm_repository *old = store_repository(c->view), *given = r->repository;
 	struct swarm_repository *next;
+	bool is_upload;
 
-	if (old && r->repository && r->repository->check.ended)
-		return check_record(c, old, r->repository, e);
-	if (!old || !r->repository || old->o.version.index != r->version)
-		return err_set(e, -ESTALE, "the repository was replaced or removed");
+	if (!old || !given || !str_same(old->repository.id, given->repository.id))
+		return err_set(e, -ESTALE, "the repository was replaced or removed meanwhile");
+	is_upload = given->images && given->images->all.n == 1 && !given->state.ended;
+	if (!given->check.ended && !is_upload && r->version != old->invalidated)
+		return err_set(e, -ESTALE, "the repository's settings have changed meanwhile");
 	next = object_clone(&old->o);
-	run_record(&next->state, &r->repository->state);
-	run_record(&next->prune, &r->repository->prune);
-	if (r->repository->images && !r->repository->state.error) {
-		table_free(&image_backups_table, next->images);
-		next->images = table_dup(&image_backups_table, r->repository->images);
-	}
-	/* An older leader would keep these when it gets another password. */
-	if (r->repository->keys.checked &&
-	    control_feature_check(c->view, FEATURE_BACKUP_KEYS, "", NULL) == 0) {
-		table_done(&repository_keys_table, &next->keys);
-		table_copy(&repository_keys_table, &next->keys, &r->repository->keys);
-	}
-	/* An older leader would leave the ID in place after retention has removed the snapshot. */
-	if (r->repository->state.snapshot && !r->repository->state.error &&
-	    control_feature_need(c, FEATURE_BACKUP_CHECKS, "", NULL) == 0)
-		str_set(&next->state.snapshot, r->repository->state.snapshot);
-	if (r->repository->pruned)
-		next->pruned = r->repository->pruned;
-	/* The first listing has snapshots of this swarm if that has used the repository before. */
-	if (!old->highest_date && r->repository->highest_date > 1)
-		repository_check_expedite(&next->check, c->now_ns);
-	if (r->repository->highest_date) {
-		next->highest_date = r->repository->highest_date;
-		str_set(&next->highest_dated, r->repository->highest_dated);
-	}
-	changes_update(c->out, &old->o, &next->o, c->now_ns);
+	if (given->check.ended)
+		check_record(c, next, given);
+	else if (is_upload)
+		images_replace(next, image_backups_after(c->view, given->images->all.v));
+	else
+		maintenance_record(c, next, given);
+	if (table_equal(&swarm_repository_table, old, next))
+		object_free(&next->o);
+	else
+		changes_update(c->out, &old->o, &next->o, c->now_ns);
 	return 0;
 }

@@ -256,6 +256,13 @@ static int failover_check(const struct slot_step *x, const struct slot_standby *
 	return slots_fit(x->store, &needed, n, e);
 }
 
+/* Shows why the slot does not fail over, and has it examined again later. */
+static void failover_postpone(struct slot_step *x, struct slot_standby *s, const struct err *why)
+{
+	str_set(&s->lease.error, why->msg);
+	(void)slot_step_reached(x, x->step->now_ns + STANDBY_RETRY_NS);
+}
+
 void failover_step(struct slot_step *x, struct slot_standby *s)
 {
 	bool returned = s->lease.shutdown == LEASE_RETURNED;
@@ -265,15 +272,22 @@ void failover_step(struct slot_step *x, struct slot_standby *s)
 
 	if (!failover_is_automatic(x) || (!returned && !slot_node_is_lost(x, x->d->node, 0)))
 		return;
-	if (stop_check(s, &why) == 0 && (s->lease.state != WRITER_LEASE_HELD || !s->lease.lapsed))
-		return;
-	if (!why.code)
-		(void)failover_check(x, s, &why);
-	str_set(&s->lease.error, why.code ? why.msg : NULL);
-	if (why.code) {
-		(void)slot_step_reached(x, x->step->now_ns + STANDBY_RETRY_NS);
+	/* After a shutdown the lease may never lapse, so this reason is shown without waiting. */
+	if (stop_check(s, &why) < 0) {
+		failover_postpone(x, s, &why);
 		return;
 	}
+	/*
+	 * The lost node may only be cut off, and still run the task. A second writer may start only
+	 * once that node was bound by a lease, and the standby has reported that the lease is over.
+	 */
+	if (s->lease.state != WRITER_LEASE_HELD || !s->lease.lapsed)
+		return;
+	if (failover_check(x, s, &why) < 0) {
+		failover_postpone(x, s, &why);
+		return;
+	}
+	str_set(&s->lease.error, NULL);
 	id = slot_step_id(x, "");
 	op = slot_operation_begin(x->d, OPERATION_FAILOVER, id, s->node, x->step->now_ns);
 	op->automatic = true;

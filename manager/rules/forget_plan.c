@@ -102,6 +102,11 @@ void forget_plan_done(struct forget_plan *p)
 	*p = (struct forget_plan){0};
 }
 
+bool forget_plan_spares(const struct forget_plan *p, const char *snapshot)
+{
+	return ids_have(&p->spared, snapshot);
+}
+
 /* Returns the retention that the snapshot brings to its history, or NULL. */
 static const struct forget_slot *retention_of(const struct forget_plan *p,
 					      const struct restic_snapshot *s)
@@ -163,7 +168,7 @@ static void history_forget(const struct forget_plan *p, const struct restic_snap
 		retention_select(v + first, end - first, &slot->keep, p->now_ns, kept + first);
 	}
 	for (size_t i = 0; i < n; i++)
-		if (!kept[i] && !ids_have(&p->spared, v[i]->id))
+		if (!kept[i] && !forget_plan_spares(p, v[i]->id))
 			strs_add(ret, v[i]->id);
 }
 

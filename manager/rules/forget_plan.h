@@ -32,6 +32,7 @@ struct forget_plan {
 void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,
 		      int64_t now_ns);
 void forget_plan_done(struct forget_plan *p);
+bool forget_plan_spares(const struct forget_plan *p, const char *snapshot);
 /* Adds the IDs of the snapshots to remove, in sorted order. `list` must lack none of the swarm's.
  */
 void forget_plan_apply(const struct forget_plan *p, const struct restic_snapshots *list,

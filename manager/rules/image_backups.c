@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
+#include "base/timers.h"
 #include "manager/rules/shipped_files.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/store/store_index.h"
@@ -215,8 +216,14 @@ static int64_t retry_time(const struct image_backup *b, int64_t now_ns, int64_t 
 	return b->ended + MIN_OF(delay_ns, RETRY_NS);
 }
 
-int64_t image_backups_next(const struct store *s, int64_t now_ns, int64_t delay_ns,
-			   struct image_backup *ret)
+int64_t image_backups_delay_ns(void)
+{
+	return timer_ms(TIMER_IMAGE_BACKUP, LIMIT_IMAGE_BACKUP_DELAY_S * 1000) * NS_PER_MS;
+}
+
+/* Is image_backups_next(), but leaves out the images that have failed unless `retries` is set. */
+static int64_t next_find(const struct store *s, int64_t now_ns, int64_t delay_ns, bool retries,
+			 struct image_backup *ret)
 {
 	CLEANUP(needed_images_done) struct needed_images needed = {0};
 	struct image_backup next = {0}; /* borrows its strings */
@@ -225,7 +232,8 @@ int64_t image_backups_next(const struct store *s, int64_t now_ns, int64_t delay_
 	if (saving_has_begun(s))
 		needed_images_find(s, &needed);
 	LIST_EACH (b, &records_of(s)->all)
-		if (!b->snapshot && retry_time(b, now_ns, delay_ns) < due) {
+		if (!b->snapshot && (retries || !b->failures) &&
+		    retry_time(b, now_ns, delay_ns) < due) {
 			due = retry_time(b, now_ns, delay_ns);
 			next = *b;
 		}
@@ -240,6 +248,12 @@ int64_t image_backups_next(const struct store *s, int64_t now_ns, int64_t delay_
 	}
 	table_copy(&image_backup_table, ret, &next);
 	return due;
+}
+
+int64_t image_backups_next(const struct store *s, int64_t now_ns, int64_t delay_ns,
+			   struct image_backup *ret)
+{
+	return next_find(s, now_ns, delay_ns, true, ret);
 }
 
 bool image_backups_may_download(const struct store *s, const char *id)
@@ -274,6 +288,16 @@ bool image_backups_need_state(const struct store *s)
 	return false;
 }
 
+bool image_backups_state_is_due(const struct store *s, int64_t now_ns, int64_t delay_ns)
+{
+	struct image_backup next = {0};
+	bool ret = image_backups_need_state(s) &&
+		   next_find(s, now_ns, delay_ns, false, &next) > now_ns;
+
+	table_done(&image_backup_table, &next);
+	return ret;
+}
+
 bool image_backups_are_pending(const struct store *s)
 {
 	LIST_EACH (b, &records_of(s)->all)
@@ -284,7 +308,9 @@ bool image_backups_are_pending(const struct store *s)
 
 /* ---- New records ---- */
 
-struct image_backups *image_backups_for_state(const struct store *s, const struct strs *listed)
+struct image_backups *image_backups_for_state(const struct store *s,
+					      const struct image_backups *recorded,
+					      const struct strs *listed)
 {
 	CLEANUP(needed_images_done) struct needed_images needed = {0};
 	struct image_backups *ret;
@@ -295,19 +321,48 @@ struct image_backups *image_backups_for_state(const struct store *s, const struc
 		return NULL;
 	ret = xcalloc(1, sizeof *ret);
 	LIST_EACH (image, &needed) {
-		const struct image_backup *old = image_backup_find(records_of(s), image->id);
+		const struct image_backup *old = image_backup_find(recorded, image->id);
+		bool lost = old && old->snapshot && listed && !strs_has(listed, old->snapshot);
+
+		*LIST_ADD(&ret->all) =
+			(struct image_backup){.id = xstrdup(image->id),
+					      .name = xstrdup(image->name),
+					      .snapshot = lost ? xstrdup(old->snapshot) : NULL};
+	}
+	return ret;
+}
+
+struct image_backups *image_backups_after_state(const struct store *s,
+						const struct image_backups *needs)
+{
+	CLEANUP(needed_images_done) struct needed_images needed = {0};
+	struct image_backups *ret = xcalloc(1, sizeof *ret);
+
+	LIST_EACH (need, &needs->all) {
+		const struct image_backup *old = image_backup_find(records_of(s), need->id);
 		struct image_backup *b = LIST_ADD(&ret->all);
 
 		if (old)
 			table_copy(&image_backup_table, b, old);
-		str_set(&b->id, image->id);
-		str_set(&b->name, image->name);
-		if (b->snapshot && listed && !strs_has(listed, b->snapshot))
+		str_set(&b->id, need->id);
+		str_set(&b->name, need->name);
+		if (str_same(b->snapshot, need->snapshot))
 			str_set(&b->snapshot, NULL);
-		/* The failure that has caused this state is not repeated at once. */
+		/*
+		 * A state makes its unsaved images due at once. An image that no earlier state
+		 * needed has just failed and caused this state, so it keeps the delay of its retry.
+		 */
 		if (!b->snapshot && b->in_state)
 			b->ended = 0;
 		b->in_state = true;
+	}
+	/* An image that was deployed while the state was saved needs another state. */
+	needed_images_find(s, &needed);
+	LIST_EACH (other, &records_of(s)->all) {
+		if (image_backup_find(needs, other->id) || !needed_find(&needed, other->id))
+			continue;
+		table_copy(&image_backup_table, LIST_ADD(&ret->all), other);
+		ret->all.v[ret->all.n - 1].in_state = false;
 	}
 	return ret;
 }

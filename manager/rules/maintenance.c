@@ -72,7 +72,10 @@ void maintenance_origin_tags_add(const struct store *s, struct strs *tags)
 					    origin, (int64_t)(r->rebuilt / NS_PER_SEC));
 }
 
-/* In a damaged repository, the old snapshots may be the only ones that can be restored. */
+/*
+ * An append-only server refuses removals. In a damaged repository, the newest snapshots may be
+ * unusable, so the old ones may be the only ones that can be restored.
+ */
 bool maintenance_keeps_all(const struct swarm_repository *r)
 {
 	return repository_is_append_only(r) || r->check.damage;
@@ -137,16 +140,27 @@ int64_t maintenance_forget_due(const struct store *s, int64_t now_ns, struct str
 }
 
 /*
- * A wait as long as the run itself lets every shorter run end, and those that have outlasted their
- * interval then wait too. `next_ns` is the schedule's first time after the run's start.
+ * Returns the time until which a slot's next scheduled run gives way to retention, or 0.
+ *
+ * Retention starts only while no slot uses the repository. A slot whose runs outlast their interval
+ * starts each one as soon as the previous one ends, and would keep retention out for ever. Such a
+ * slot therefore pauses until retention has been tried. Other slots may still be running, so the
+ * pause can last as long as the run did: every shorter run ends within that time, and a slot with
+ * longer runs pauses for longer in its own turn.
+ *
+ * `next_ns` is the schedule's first time after the start of the run that has ended.
  */
 static int64_t schedule_resumes(const struct store *s, int64_t started_ns, int64_t ended_ns,
 				int64_t next_ns, int64_t now_ns)
 {
 	CLEANUP(strs_done) struct strs snapshots = {0};
+	bool clock_was_set_back = ended_ns > now_ns;
+	bool outlasted_interval = next_ns <= ended_ns;
+	bool retention_was_tried = store_repository(s)->prune.ended >= ended_ns;
 
-	if (ended_ns > now_ns || ended_ns <= store_repository(s)->prune.ended ||
-	    next_ns > ended_ns || forget_time(s, now_ns, &snapshots) > ended_ns)
+	if (clock_was_set_back || !outlasted_interval || retention_was_tried)
+		return 0;
+	if (forget_time(s, now_ns, &snapshots) > ended_ns) /* retention was not due then */
 		return 0;
 	return ended_ns + MAX_OF(ended_ns - started_ns, RETRY_NS);
 }

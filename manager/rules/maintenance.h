@@ -1,6 +1,6 @@
 /*
- * When the leader's work on the backup repository is due. node/leader/repository_maintenance.c
- * carries it out.
+ * When the leader's work on the backup repository is due. The jobs in node/leader/backup
+ * carry it out.
  *
  * It follows from the store alone, which must have a repository. Times are the leader's, in ns.
  * Work whose latest run is dated in the future is due at once.

@@ -1,6 +1,6 @@
 /*
  * When the backup repository is checked, which data a check reads, and what its result changes.
- * node/leader/repository_checker.c carries out the schedule.
+ * node/leader/backup/check.c carries out the schedule.
  *
  * Every check examines the structure. A scheduled one also reads a share of the data, so that all
  * parts are read in turn. The parts that a failed check has read are *suspect*. They are read

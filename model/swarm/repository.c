@@ -104,6 +104,7 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_PTR(T, 19, images, "Images", FIELD_OMIT, image_backups),
 	FIELD_OBJ(T, 20, keys, NULL, 0, repository_keys),
 	FIELD_BYTES(T, 21, earlier_state_keys, NULL, FIELD_SECRET),
+	FIELD_U64(T, 22, invalidated, NULL, 0),
 	FIELD_OBJ(T, 30, check, "Check", 0, repository_check),
 	FIELD_OPT_BOOL(T, 31, append_only, "AppendOnly", FIELD_OMIT),
 };

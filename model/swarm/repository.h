@@ -102,6 +102,9 @@ struct repository_check {
 };
 extern const struct table repository_check_table;
 
+/* The `highest_date` after a listing in which this swarm had no snapshot. */
+#define REPOSITORY_NO_SNAPSHOTS 1
+
 /* KIND_REPOSITORY */
 struct swarm_repository {
 	struct object o;
@@ -114,7 +117,10 @@ struct swarm_repository {
 	char *rebuilt_from; /* the snapshot of the state that the latest rebuild restored */
 	int64_t rebuilt;    /* when a rebuild gave the swarm its ID, or 0 */
 	LIST_OF(struct rebuild_gap) gaps;
-	/* This swarm's snapshot with the highest date as of the latest listing, and that date. */
+	/*
+	 * This swarm's snapshot with the highest date as of the latest listing, and that date. The
+	 * date is 0 until the repository has been listed.
+	 */
 	char *highest_dated;
 	int64_t highest_date;
 	struct image_backups *images; /* see image_backup.h; NULL if it has never needed any */
@@ -122,6 +128,12 @@ struct swarm_repository {
 	struct bytes earlier_state_keys; /* of earlier passwords, concatenated, newest first */
 	struct repository_check check;
 	bool *append_only; /* true leaves retention to its owner; NULL in a request keeps it */
+	/*
+	 * The store's version before the latest request that made the leader's running jobs
+	 * obsolete, such as a new password. A job's result counts only if this is still what the
+	 * job has read.
+	 */
+	uint64_t invalidated;
 	struct table_rest *rest;
 };
 extern const struct table swarm_repository_table;

@@ -1,12 +1,9 @@
 /*
- * Keeps the address records of routed names at the healthy nodes. See dns_records.h.
+ * The duty that keeps the address records of routed names at the healthy nodes.
  *
- * A poll reads the nodes and advances each zone: its status is stored first, then a read barrier
- * confirms the leadership, and only then is the provider called. Its secondaries may get a change
- * much later, so the name servers are then checked until they have it.
+ * It applies the rules of manager/rules/dns_listing.h to each zone of `proxy enable --dns-records`,
+ * stores the outcome, and has the engine synchronize the zone. See README.md.
  */
-#include "node/leader/dns_records.h"
-
 #include <utlist.h>
 
 #include "agent/engine/engine_query.h"
@@ -15,10 +12,10 @@
 #include "base/str.h"
 #include "base/timers.h"
 #include "manager/manager_proxy.h"
-#include "manager/member/member.h"
 #include "manager/rules/dns_schedule.h"
 #include "manager/rules/dns_zones.h"
 #include "model/swarm/service.h"
+#include "node/leader/duty.h"
 
 #define POLL_MS 1000     /* tunnel tests and heartbeats do not change the store */
 #define SOON_MS 100      /* after a change of the store */
@@ -37,7 +34,7 @@ struct lag {
 };
 
 struct zone {
-	struct dns_duty *duty;
+	struct dns_duty *owner;
 	char *entry; /* ZONE=SECRET, as in the settings */
 	struct dns_ledger ledger;
 	struct dns_schedule schedule;
@@ -54,11 +51,7 @@ struct zone {
 };
 
 struct dns_duty {
-	struct manager *manager;
-	struct engine *engine;
-	struct store_watch watch;
-	struct world_timer timer;
-	uint64_t poll_ms;    /* when the timer fires; 0 if it is not running */
+	struct duty duty;
 	uint64_t settled_ms; /* when the election is long enough ago */
 	struct zone *zones;
 	bool settings_changed, names_changed;
@@ -67,19 +60,6 @@ struct dns_duty {
 	struct dns_budget cloudflare;
 	struct manager_call *deletion; /* of the status of a zone that is no longer configured */
 };
-
-static uint64_t duty_now_ms(const struct dns_duty *d)
-{
-	return world_mono_ms(manager_world(d->manager));
-}
-
-static void poll_within(struct dns_duty *d, uint64_t ms)
-{
-	if (d->poll_ms && d->poll_ms <= duty_now_ms(d) + ms)
-		return;
-	d->poll_ms = duty_now_ms(d) + ms;
-	world_timer_start(manager_world(d->manager), &d->timer, ms);
-}
 
 static const char *zone_name(const struct zone *z)
 {
@@ -119,7 +99,7 @@ static void lag_checked(void *arg, int rc, const struct dns_sync_result *result,
 			const struct err *e)
 {
 	struct zone *z = arg;
-	const uint64_t now_ms = duty_now_ms(z->duty);
+	const uint64_t now_ms = duty_now_ms(&z->owner->duty);
 	const char *server =
 		result->stale_server ? result->stale_server : result->incomplete_server;
 
@@ -135,13 +115,13 @@ static void lag_checked(void *arg, int rc, const struct dns_sync_result *result,
 		z->ledger.stale_ms = now_ms;
 	if (!result->incomplete_server)
 		z->lag.digest_due_ms = now_ms;
-	poll_within(z->duty, 0);
+	duty_wake(&z->owner->duty, 0);
 }
 
 /* Checks the name servers while a leaving node or a certificate's order waits for them. */
 static void lag_advance(struct zone *z, uint64_t now_ms)
 {
-	const struct store *store = manager_store(z->duty->manager);
+	const struct store *store = manager_store(z->owner->duty.manager);
 	struct dns_zone_status *status = &z->ledger.status;
 	struct dns_sync request = {.mode = DNS_SYNC_CHECK};
 	struct lag *lag = &z->lag;
@@ -156,7 +136,7 @@ static void lag_advance(struct zone *z, uint64_t now_ms)
 	lag->reported &= lag->suspected;
 	if (lag->suspected &&
 	    dns_zone_request(store, dns_zones_active(store), z->entry, &request, NULL) == 0)
-		lag->check = engine_dns_sync(z->duty->engine, &request, lag_checked, z);
+		lag->check = engine_dns_sync(z->owner->duty.engine, &request, lag_checked, z);
 	table_done(&dns_sync_table, &request);
 }
 
@@ -180,7 +160,7 @@ static void zone_synced(void *arg, int rc, const struct dns_sync_result *result,
 			const struct err *e)
 {
 	struct zone *z = arg;
-	const uint64_t now_ms = duty_now_ms(z->duty);
+	const uint64_t now_ms = duty_now_ms(&z->owner->duty);
 
 	z->sync = NULL;
 	if (rc < 0 && !str_same(err_text(e), z->failure.msg))
@@ -202,13 +182,13 @@ static void zone_synced(void *arg, int rc, const struct dns_sync_result *result,
 		if (z->sent.n)
 			lag_begin(z, result, now_ms);
 	}
-	poll_within(z->duty, 0);
+	duty_wake(&z->owner->duty, 0);
 }
 
 static bool zone_is_stored(const struct zone *z)
 {
 	const struct dns_zone_status *stored =
-		dns_zone_stored(manager_store(z->duty->manager), zone_name(z));
+		dns_zone_stored(manager_store(z->owner->duty.manager), zone_name(z));
 
 	return stored && table_equal(&dns_zone_status_table, stored, &z->ledger.status);
 }
@@ -217,8 +197,8 @@ static void zone_confirmed(void *arg, int status, const struct control_answer *a
 			   const struct err *e)
 {
 	struct zone *z = arg;
-	struct dns_duty *d = z->duty;
-	const struct store *store = manager_store(d->manager);
+	struct dns_duty *d = z->owner;
+	const struct store *store = manager_store(d->duty.manager);
 	struct dns_sync request = {.mode = DNS_SYNC_FOLLOW};
 	struct err why = ERR_INIT;
 
@@ -236,7 +216,7 @@ static void zone_confirmed(void *arg, int status, const struct control_answer *a
 	if (dns_zone_request(store, dns_zones_active(store), z->entry, &request, &why) < 0)
 		zone_synced(z, why.code, &(struct dns_sync_result){0}, &why);
 	else
-		z->sync = engine_dns_sync(d->engine, &request, zone_synced, z);
+		z->sync = engine_dns_sync(d->duty.engine, &request, zone_synced, z);
 	table_done(&dns_sync_table, &request);
 }
 
@@ -250,7 +230,7 @@ static void zone_written(void *arg, int status, const struct control_answer *ans
 	if (status < 0)
 		log_debug("cannot store the state of DNS zone %s: %s", zone_name(z), err_text(e));
 	else
-		poll_within(z->duty, 0);
+		duty_wake(&z->owner->duty, 0);
 }
 
 static bool zone_is_outdated(const struct zone *z)
@@ -264,7 +244,7 @@ static bool zone_is_outdated(const struct zone *z)
 static void zone_advance(struct zone *z, const struct dns_candidates *candidates, uint64_t now_ms)
 {
 	struct dns_zone_status *status = &z->ledger.status;
-	struct manager *m = z->duty->manager;
+	struct manager *m = z->owner->duty.manager;
 
 	dns_ledger_update(&z->ledger, candidates, now_ms);
 	lag_advance(z, now_ms);
@@ -299,7 +279,7 @@ static struct zone *zone_find(const struct dns_duty *d, const char *name)
 static void zone_configure(struct dns_duty *d, const struct proxy_settings *settings,
 			   const char *entry)
 {
-	const struct store *store = manager_store(d->manager);
+	const struct store *store = manager_store(d->duty.manager);
 	auto_free char *name = xstrndup(entry, strcspn(entry, "="));
 	auto_dns_credentials credentials = {0};
 	struct zone *z = zone_find(d, name);
@@ -308,7 +288,7 @@ static void zone_configure(struct dns_duty *d, const struct proxy_settings *sett
 
 	if (!z) {
 		z = xcalloc(1, sizeof *z);
-		z->duty = d;
+		z->owner = d;
 		dns_ledger_init(&z->ledger, dns_zone_stored(store, name));
 		str_set(&z->ledger.status.zone, name);
 		LL_PREPEND(d->zones, z);
@@ -365,7 +345,7 @@ static void status_deleted(void *arg, int status, const struct control_answer *a
 	(void)answer;
 	(void)e;
 	d->deletion = NULL;
-	poll_within(d, status < 0 ? POLL_MS : 0);
+	duty_wake(&d->duty, status < 0 ? POLL_MS : 0);
 }
 
 static void stale_status_delete(struct dns_duty *d)
@@ -373,12 +353,12 @@ static void stale_status_delete(struct dns_duty *d)
 	const struct dns_zone *stored;
 	struct store_walk w;
 
-	store_walk_kind(&w, manager_store(d->manager), KIND_DNS_ZONE);
+	store_walk_kind(&w, manager_store(d->duty.manager), KIND_DNS_ZONE);
 	while ((stored = store_walk_next(&w)) && zone_find(d, stored->status.zone))
 		continue;
 	if (stored && !d->deletion)
 		d->deletion =
-			manager_control(d->manager,
+			manager_control(d->duty.manager,
 					&(struct control_request){.op = CONTROL_DNS_ZONE_RESULT,
 								  .id = stored->status.zone},
 					status_deleted, d);
@@ -386,23 +366,22 @@ static void stale_status_delete(struct dns_duty *d)
 
 /* ---- Polling ---- */
 
-static void duty_poll(struct world_timer *timer)
+static void dns_poll(struct duty *duty)
 {
-	struct dns_duty *d = container_of(timer, struct dns_duty, timer);
-	const struct store *store = manager_store(d->manager);
+	struct dns_duty *d = container_of(duty, struct dns_duty, duty);
+	const struct store *store = manager_store(d->duty.manager);
 	const struct proxy_settings *settings = dns_zones_active(store);
-	const struct dns_evidence evidence = manager_dns_evidence(d->manager);
+	const struct dns_evidence evidence = manager_dns_evidence(d->duty.manager);
 	CLEANUP(dns_candidates_done) struct dns_candidates candidates = {0};
-	const uint64_t now_ms = duty_now_ms(d);
+	const uint64_t now_ms = duty_now_ms(&d->duty);
 
-	d->poll_ms = 0;
 	if (d->settings_changed)
 		zones_configure(d, settings);
 	d->settings_changed = false;
 	stale_status_delete(d);
 	if (!settings)
 		return;
-	poll_within(d, POLL_MS);
+	duty_wake(&d->duty, POLL_MS);
 	if (d->names_changed) {
 		strs_done(&d->names);
 		dns_routed_names(store, settings, &d->names);
@@ -439,7 +418,7 @@ static bool request_note(struct dns_duty *d, const struct dns_zone *old, const s
 /* Records a change of the store, and returns whether it concerns this duty. */
 static bool change_note(struct dns_duty *d, const struct object *old, const struct object *cur)
 {
-	const struct store *store = manager_store(d->manager);
+	const struct store *store = manager_store(d->duty.manager);
 	const struct object *o = cur ? cur : old;
 	bool changed;
 
@@ -468,35 +447,35 @@ static bool change_note(struct dns_duty *d, const struct object *old, const stru
 	return changed;
 }
 
-static void duty_on_changed(void *arg, const struct object *old, const struct object *cur)
+static void dns_on_changed(struct duty *d, const struct object *old, const struct object *cur)
 {
-	if ((cur ? cur : old)->kind != KIND_TASK && change_note(arg, old, cur))
-		poll_within(arg, SOON_MS);
+	if ((cur ? cur : old)->kind != KIND_TASK &&
+	    change_note(container_of(d, struct dns_duty, duty), old, cur))
+		duty_wake(d, SOON_MS);
 }
 
-struct dns_duty *dns_duty_start(struct manager *m, struct engine *engine)
+static void dns_start(struct duty *duty)
 {
-	struct dns_duty *d = xcalloc(1, sizeof *d);
-	struct store *store = manager_store(m);
+	struct dns_duty *d = container_of(duty, struct dns_duty, duty);
+	const struct store *store = manager_store(duty->manager);
 
-	d->manager = m;
-	d->engine = engine;
-	d->timer.fire = duty_poll;
-	d->settled_ms =
-		duty_now_ms(d) + LIMIT_DNS_ELECTION_S * (uint64_t)timer_ms(TIMER_DNS_RECORDS, 1000);
-	d->watch = (struct store_watch){.changed = duty_on_changed, .arg = d};
-	store_watch_add(store, &d->watch);
+	d->settled_ms = duty_now_ms(&d->duty) +
+			LIMIT_DNS_ELECTION_S * (uint64_t)timer_ms(TIMER_DNS_RECORDS, 1000);
 	d->settings_changed = true;
 	if (dns_zones_active(store) || store_count(store, KIND_DNS_ZONE))
-		poll_within(d, 0);
-	return d;
+		duty_wake(duty, 0);
 }
 
-void dns_duty_stop(struct dns_duty *d)
+static void dns_stop(struct duty *duty)
 {
+	struct dns_duty *d = container_of(duty, struct dns_duty, duty);
+
 	zones_configure(d, NULL);
 	manager_cancel(d->deletion);
-	store_watch_remove(manager_store(d->manager), &d->watch);
-	world_timer_stop(manager_world(d->manager), &d->timer);
-	free(d);
 }
+
+const struct duty_type dns_records_duty = {.size = sizeof(struct dns_duty),
+					   .start = dns_start,
+					   .changed = dns_on_changed,
+					   .poll = dns_poll,
+					   .stop = dns_stop};

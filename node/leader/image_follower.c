@@ -1,8 +1,11 @@
 /*
- * The leader's polls of followed tags. See image_follower.h.
+ * Polls the tags of services that have the label shoal.image.follow, on the leader.
+ *
+ * Services with the same tag and the same credentials share a poll. A result that differs from a
+ * service's stored state is written with CONTROL_IMAGE_FOLLOW. A digest that is due
+ * (manager/rules/service_follow.h) is then deployed with an ordinary update, whose caller is the
+ * state's owner. Without such a service, no timer runs.
  */
-#include "node/leader/image_follower.h"
-
 #include <assert.h>
 #include <string.h>
 
@@ -14,7 +17,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/access/restored.h"
-#include "manager/member/member.h"
 #include "manager/rules/service_follow.h"
 #include "manager/rules/service_migration.h"
 #include "manager/store/idset.h"
@@ -22,6 +24,7 @@
 #include "model/swarm/deployment.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
+#include "node/leader/duty.h"
 
 #define KEY_HASH ((size_t)15) /* bytes of each of the two hashes in a poll's key */
 
@@ -41,25 +44,16 @@ struct tag_poll {
 };
 
 struct image_follower {
-	struct manager *manager;
-	struct engine *engine;
-	struct store_watch watch;
-	struct world_timer timer;
+	struct duty duty;
 	struct idset polls;    /* by key; `pointer` is the struct tag_poll */
 	struct idset services; /* `pointer` is the service's poll */
 	struct idset pending;  /* services that have yet to act on their poll's result */
 	struct idset awaited;  /* migrations whose completion or change causes a poll */
 	unsigned queries;
-	struct manager_call *call; /* one write is in flight at a time */
-	char *service;             /* which that write is about */
-	bool deploying;            /* that write is an update */
-	char *migration;           /* the name of its migration if that is updated, or NULL */
+	char *service;   /* which the latest write is about */
+	bool deploying;  /* that write is an update */
+	char *migration; /* the name of its migration if that is updated, or NULL */
 };
-
-static void follower_wake(struct image_follower *f)
-{
-	world_timer_start(manager_world(f->manager), &f->timer, 0);
-}
 
 static uint64_t follow_interval_ms(const struct service *s)
 {
@@ -143,14 +137,14 @@ static void migration_on_changed(struct image_follower *f, const struct object *
 		p->urgent |= p->migrating && !p->failures;
 		p->migrating = false;
 	}
-	follower_wake(f);
+	duty_wake(&f->duty, 0);
 }
 
-static void follower_on_changed(void *arg, const struct object *old, const struct object *cur)
+static void follower_on_changed(struct duty *d, const struct object *old, const struct object *cur)
 {
 	const struct service *was = (const struct service *)old, *s = (const struct service *)cur;
 	const struct object *o = cur ? cur : old;
-	struct image_follower *f = arg;
+	struct image_follower *f = container_of(d, struct image_follower, duty);
 
 	assert(o);
 	if (f->awaited.head)
@@ -163,7 +157,7 @@ static void follower_on_changed(void *arg, const struct object *old, const struc
 	if (!s && !idset_has(&f->services, o->id))
 		return;
 	follower_assign(f, o->id, s);
-	follower_wake(f);
+	duty_wake(&f->duty, 0);
 }
 
 /* ---- Requests to registries ---- */
@@ -185,7 +179,7 @@ static void tag_poll_done(void *arg, const char *digest, int64_t wait_s, const s
 
 	f->queries--;
 	p->query = NULL;
-	p->ended_ms = world_mono_ms(manager_world(f->manager));
+	p->ended_ms = duty_now_ms(&f->duty);
 	p->retry_after_ms =
 		wait_s > 0 ? (uint64_t)MIN_OF(wait_s, LIMIT_IMAGE_FOLLOW_INTERVAL_S) * 1000 : 0;
 	p->failures = digest ? 0 : p->failures + 1;
@@ -198,7 +192,7 @@ static void tag_poll_done(void *arg, const char *digest, int64_t wait_s, const s
 	IDSET_EACH (service, &p->services)
 		if (service->number)
 			(void)idset_add(&f->pending, service->id);
-	follower_wake(f);
+	duty_wake(&f->duty, 0);
 }
 
 static uint64_t tag_poll_due_ms(const struct tag_poll *p)
@@ -214,7 +208,7 @@ static uint64_t tag_poll_due_ms(const struct tag_poll *p)
 static void tag_poll_start(struct tag_poll *p, uint64_t now_ms)
 {
 	struct image_follower *f = p->follower;
-	const struct store *store = manager_store(f->manager);
+	const struct store *store = manager_store(f->duty.manager);
 	const struct bytes *auth = NULL;
 
 	p->urgent = false;
@@ -231,7 +225,7 @@ static void tag_poll_start(struct tag_poll *p, uint64_t now_ms)
 	if (!auth)
 		return;
 	f->queries++;
-	p->query = engine_tag_poll(f->engine, p->tag, auth, tag_poll_done, p);
+	p->query = engine_tag_poll(f->duty.engine, p->tag, auth, tag_poll_done, p);
 }
 
 /* Starts the polls that are due, in turn. Returns when the next is due, or UINT64_MAX. */
@@ -263,16 +257,12 @@ static void follower_written(void *arg, int status, const struct control_answer 
 static void follower_send(struct image_follower *f, const struct service *s,
 			  const struct service *target, struct control_request *r)
 {
-	struct manager_call *call;
-
 	r->id = target->o.id;
 	r->version = target->o.version.index;
 	str_set(&f->service, s->o.id);
 	str_set(&f->migration, target == s ? NULL : target->spec.name);
 	f->deploying = r->op == CONTROL_SERVICE_UPDATE;
-	call = manager_control(f->manager, r, follower_written, f);
-	if (call) /* otherwise the callback has run, and may have sent another request */
-		f->call = call;
+	duty_request(&f->duty, r, follower_written);
 }
 
 /* Writes `state` unless the service has it already, and frees it. Returns whether it writes. */
@@ -300,11 +290,10 @@ static void follower_written(void *arg, int status, const struct control_answer 
 			     const struct err *e)
 {
 	struct image_follower *f = arg;
-	const struct service *s = store_service(manager_store(f->manager), f->service);
+	const struct service *s = store_service(manager_store(f->duty.manager), f->service);
 	struct image_follow *state;
 
-	f->call = NULL;
-	follower_wake(f);
+	duty_wake(&f->duty, 0);
 	if (status == -ESTALE || (status == 0 && !f->deploying))
 		return;
 	if (status == 0 && f->migration && s && service_is_held(s))
@@ -353,7 +342,7 @@ static void follower_deploy(struct image_follower *f, const struct service *s,
  */
 static bool follower_advance(struct image_follower *f, const struct service *s, struct tag_poll *p)
 {
-	const struct store *store = manager_store(f->manager);
+	const struct store *store = manager_store(f->duty.manager);
 	const char *digest = s->follow->digest;
 	const struct service *migration;
 	enum migration_state state = service_migration_next(store, s, digest, &migration);
@@ -386,10 +375,10 @@ static bool owner_is_unconfirmed(const struct store *store, const struct service
 /* Sends the next write that the result of the service's poll calls for, or returns false. */
 static bool follower_apply(struct image_follower *f, const char *id)
 {
-	const struct store *store = manager_store(f->manager);
+	const struct store *store = manager_store(f->duty.manager);
 	const struct service *s = store_service(store, id);
 	struct tag_poll *p = idset_find(&f->services, id)->pointer;
-	int64_t now_ns = manager_now_ns(f->manager);
+	int64_t now_ns = manager_now_ns(f->duty.manager);
 	struct image_follow *state;
 
 	if (service_image_state(store, s) < IMAGE_CURRENT)
@@ -405,48 +394,44 @@ static bool follower_apply(struct image_follower *f, const char *id)
 	       !owner_is_unconfirmed(store, s) && follower_advance(f, s, p);
 }
 
-static void follower_step(struct world_timer *timer)
+static void follower_poll(struct duty *d)
 {
-	struct image_follower *f = container_of(timer, struct image_follower, timer);
-	const struct world *world = manager_world(f->manager);
-	uint64_t now_ms = world_mono_ms(world), next_ms;
+	struct image_follower *f = container_of(d, struct image_follower, duty);
+	uint64_t now_ms = duty_now_ms(d), next_ms;
 
 	next_ms = follower_polls_start(f, now_ms);
 	if (next_ms != UINT64_MAX)
-		world_timer_start(world, timer, next_ms - now_ms);
-	while (!f->call && f->pending.head && !follower_apply(f, f->pending.head->id))
+		duty_wake(d, next_ms - now_ms);
+	while (!d->requesting && f->pending.head && !follower_apply(f, f->pending.head->id))
 		idset_drop(&f->pending, f->pending.head);
 }
 
 /* ---- Life cycle ---- */
 
-struct image_follower *image_follower_start(struct manager *m, struct engine *engine)
+static void follower_start(struct duty *d)
 {
-	struct image_follower *f = xcalloc(1, sizeof *f);
 	const struct object *o;
 	struct store_search w;
 
-	f->manager = m;
-	f->engine = engine;
-	f->timer.fire = follower_step;
-	f->watch = (struct store_watch){.changed = follower_on_changed, .arg = f};
-	store_watch_add(manager_store(m), &f->watch);
-	store_search_start(&w, manager_store(m),
+	store_search_start(&w, manager_store(d->manager),
 			   store_range_label(KIND_SERVICE, INDEX_LABEL, IMAGE_FOLLOW_LABEL));
 	while ((o = store_search_next(&w)))
-		follower_on_changed(f, NULL, o);
-	return f;
+		follower_on_changed(d, NULL, o);
 }
 
-void image_follower_stop(struct image_follower *f)
+static void follower_stop(struct duty *d)
 {
-	manager_cancel(f->call);
-	world_timer_stop(manager_world(f->manager), &f->timer);
+	struct image_follower *f = container_of(d, struct image_follower, duty);
+
 	IDSET_EACH (entry, &f->services)
 		follower_assign(f, entry->id, NULL);
-	store_watch_remove(manager_store(f->manager), &f->watch);
 	idset_done(&f->awaited);
 	free(f->migration);
 	free(f->service);
-	free(f);
 }
+
+const struct duty_type image_follower_duty = {.size = sizeof(struct image_follower),
+					      .start = follower_start,
+					      .changed = follower_on_changed,
+					      .poll = follower_poll,
+					      .stop = follower_stop};

@@ -63,10 +63,7 @@ struct branch {
 };
 
 struct stack_poller {
-	struct manager *manager;
-	struct engine *engine;
-	struct store_watch watch;
-	struct world_timer timer;
+	struct duty duty;
 	struct idset branches; /* by stack; the one whose last job is oldest comes first */
 };
 
@@ -74,16 +71,6 @@ struct stack_poller {
 static uint64_t scaled_ms(int64_t seconds)
 {
 	return (uint64_t)(seconds * timer_ms(TIMER_FOLLOW, 1000));
-}
-
-static uint64_t poller_now_ms(const struct stack_poller *p)
-{
-	return world_mono_ms(manager_world(p->manager));
-}
-
-static void poller_wake(struct stack_poller *p)
-{
-	world_timer_start(manager_world(p->manager), &p->timer, 0);
 }
 
 /* ---- One branch ---- */
@@ -100,7 +87,7 @@ static bool branch_is_busy(const struct branch *b)
 
 static bool branch_has_rights(const struct branch *b, struct follow_rights *ret)
 {
-	struct manager *m = b->poller->manager;
+	struct manager *m = b->poller->duty.manager;
 	int64_t now_ns = manager_now_ns(m);
 
 	return access_follow_check(manager_store(m), b->follow, now_ns,
@@ -116,7 +103,7 @@ static bool follow_has_outcome(const struct stack_follow *f, const char *commit)
 static bool branch_is_rotated(const struct branch *b)
 {
 	auto_free char *secrets =
-		follow_secrets_digest(manager_store(b->poller->manager), &b->follow->spec);
+		follow_secrets_digest(manager_store(b->poller->duty.manager), &b->follow->spec);
 
 	return secrets && follow_last(b->follow) &&
 	       !str_same(secrets, follow_last(b->follow)->commit.secrets);
@@ -149,10 +136,10 @@ static void branch_request(struct branch *b)
 static void branch_schedule(struct branch *b, uint64_t delay_ms)
 {
 	free(TAKE_PTR(b->commit));
-	b->due_ms = poller_now_ms(b->poller) + delay_ms;
+	b->due_ms = duty_now_ms(&b->poller->duty) + delay_ms;
 	if (b->requested)
 		branch_request(b);
-	poller_wake(b->poller);
+	duty_wake(&b->poller->duty, 0);
 }
 
 /* If the write has failed, the next poll comes to the same result and repeats it. */
@@ -164,7 +151,7 @@ static void branch_recorded(void *arg, int status, const struct control_answer *
 	b->call = NULL;
 	if (status < 0 && !b->error)
 		b->error = xstrdup(err_text(e));
-	poller_wake(b->poller);
+	duty_wake(&b->poller->duty, 0);
 }
 
 /* Stores the fault and the outcome that `result` has. */
@@ -175,7 +162,7 @@ static void branch_record(struct branch *b, struct stack_follow *result)
 					  .version = b->follow->o.version.index,
 					  .follow = result};
 
-	b->call = manager_control(b->poller->manager, &r, branch_recorded, b);
+	b->call = manager_control(b->poller->duty.manager, &r, branch_recorded, b);
 }
 
 /* Returns the part of an error that is stored. The caller frees it. */
@@ -199,8 +186,8 @@ static void branch_rest(struct branch *b)
 	uint64_t ms = branch_interval_ms(b);
 
 	branch_wait_end(b);
-	branch_schedule(b,
-			ms + world_random_u64(manager_world(b->poller->manager)) % (ms / 10 + 1));
+	branch_schedule(b, ms + world_random_u64(manager_world(b->poller->duty.manager)) %
+					   (ms / 10 + 1));
 }
 
 /*
@@ -209,7 +196,7 @@ static void branch_rest(struct branch *b)
  */
 static void branch_retry(struct branch *b, const char *why, bool quotes)
 {
-	uint64_t now_ms = poller_now_ms(b->poller);
+	uint64_t now_ms = duty_now_ms(&b->poller->duty);
 	char withheld[] = FOLLOW_WITHHELD;
 
 	if (!b->retry_ms) {
@@ -230,7 +217,7 @@ static void branch_retry(struct branch *b, const char *why, bool quotes)
 /* A fault that has recurred stays stored for a while, so a server that flaps causes no writes. */
 static void branch_recover(struct branch *b)
 {
-	if (poller_now_ms(b->poller) - b->failed_ms >= scaled_ms(LIMIT_FOLLOW_CALM_S))
+	if (duty_now_ms(&b->poller->duty) - b->failed_ms >= scaled_ms(LIMIT_FOLLOW_CALM_S))
 		b->faults = 0;
 	if (b->follow->fault && b->faults <= 1)
 		branch_record(b, &(struct stack_follow){0});
@@ -241,7 +228,7 @@ static void branch_recover(struct branch *b)
 static bool branch_is_overdue(const struct branch *b)
 {
 	return b->wait &&
-	       poller_now_ms(b->poller) - b->waiting_ms >= scaled_ms(LIMIT_FOLLOW_WAIT_S);
+	       duty_now_ms(&b->poller->duty) - b->waiting_ms >= scaled_ms(LIMIT_FOLLOW_WAIT_S);
 }
 
 /* Stores a long wait as a fault. Every role sees that, so it names no image. */
@@ -266,7 +253,7 @@ static void branch_wait(struct branch *b, enum branch_wait wait, const char *wha
 	if (!b->waiting_ms) {
 		log_info("commit %s of stack %s has to wait; see `shoal stack following %s`",
 			 b->commit, b->follow->o.id, b->follow->o.id);
-		b->waiting_ms = poller_now_ms(b->poller);
+		b->waiting_ms = duty_now_ms(&b->poller->duty);
 	}
 	b->wait = wait;
 	b->retry_ms = 0;
@@ -278,7 +265,7 @@ static void branch_wait(struct branch *b, enum branch_wait wait, const char *wha
 
 static const struct service *branch_migration(const struct branch *b)
 {
-	return stack_migration_running(manager_store(b->poller->manager), b->follow->o.id);
+	return stack_migration_running(manager_store(b->poller->duty.manager), b->follow->o.id);
 }
 
 static void branch_migration_wait(struct branch *b)
@@ -296,7 +283,7 @@ static void branch_migration_wait(struct branch *b)
 /* Each attempt needs a checkout, so those for one commit become rarer. */
 static void branch_image_wait(struct branch *b, const char *what)
 {
-	uint64_t now_ms = poller_now_ms(b->poller), delay_ms;
+	uint64_t now_ms = duty_now_ms(&b->poller->duty), delay_ms;
 
 	if (b->wait != WAIT_IMAGE || strncmp(b->late_commit, b->commit, COMMIT_SHORT) != 0) {
 		memcpy(b->late_commit, b->commit, COMMIT_SHORT);
@@ -355,7 +342,7 @@ static void branch_deployed(void *arg, const struct commit_result *result)
 /* Sets the time of the next poll, for the case that b->commit is still being built then. */
 static void branch_recheck_plan(struct branch *b)
 {
-	b->due_ms = poller_now_ms(b->poller) + branch_interval_ms(b);
+	b->due_ms = duty_now_ms(&b->poller->duty) + branch_interval_ms(b);
 	if (b->requested)
 		branch_request(b);
 }
@@ -366,9 +353,9 @@ static void branch_rechecked(void *arg, const struct git_result *result)
 	struct branch *b = arg;
 
 	b->recheck = NULL;
-	b->polled_ns = world_wall_ns(manager_world(b->poller->manager));
+	b->polled_ns = world_wall_ns(manager_world(b->poller->duty.manager));
 	branch_recheck_plan(b);
-	poller_wake(b->poller);
+	duty_wake(&b->poller->duty, 0);
 	if (result->status < 0 || strcmp(result->commit, b->commit) == 0)
 		return;
 	if (!follow_has_outcome(b->follow, b->commit)) {
@@ -385,14 +372,14 @@ static void branch_resolved(void *arg, const struct git_result *result)
 	struct branch *b = arg;
 
 	b->run = NULL;
-	b->polled_ns = world_wall_ns(manager_world(b->poller->manager));
+	b->polled_ns = world_wall_ns(manager_world(b->poller->duty.manager));
 	if (result->status < 0) {
 		branch_retry(b, err_text(result->error), false);
 	} else if (!follow_has_outcome(b->follow, result->commit) || branch_is_rotated(b)) {
 		b->commit = xstrdup(result->commit);
 		str_set(&b->name, b->follow->spec.branch ? b->follow->spec.branch : result->branch);
 		branch_recheck_plan(b);
-		poller_wake(b->poller);
+		duty_wake(&b->poller->duty, 0);
 	} else {
 		branch_rest(b);
 		branch_recover(b);
@@ -402,7 +389,7 @@ static void branch_resolved(void *arg, const struct git_result *result)
 /* Returns the lifetime that a commit begins, or 0. A suspended expiry waits for a user. */
 static int64_t branch_lifetime(const struct branch *b)
 {
-	const struct store *store = manager_store(b->poller->manager);
+	const struct store *store = manager_store(b->poller->duty.manager);
 	const struct stack_record *record = store_stack(store, b->follow->o.id);
 
 	if (record && record->expiry && !stack_expiry_active(store, record) && !b->follow->renewed)
@@ -417,7 +404,7 @@ static int64_t branch_lifetime(const struct branch *b)
  */
 static bool branch_abandon(struct branch *b)
 {
-	struct manager *m = b->poller->manager;
+	struct manager *m = b->poller->duty.manager;
 	const struct stack_follow *f = b->follow;
 	const int64_t lifetime = follow_lifetime(&f->spec);
 	const struct control_request r = {
@@ -442,7 +429,7 @@ static void branch_start(struct branch *b)
 	struct follow_rights rights;
 
 	if (!b->commit || b->deploy) {
-		b->began_ms = poller_now_ms(b->poller);
+		b->began_ms = duty_now_ms(&b->poller->duty);
 		b->requested = false;
 	}
 	if (branch_abandon(b))
@@ -458,7 +445,8 @@ static void branch_start(struct branch *b)
 		credential = rights.credential->spec.data;
 	if (!b->deploy) {
 		free(b->secrets);
-		b->secrets = follow_secrets_digest(manager_store(b->poller->manager), &f->spec);
+		b->secrets =
+			follow_secrets_digest(manager_store(b->poller->duty.manager), &f->spec);
 	}
 	if (b->commit && !b->deploy) {
 		int64_t lifetime = branch_lifetime(b);
@@ -469,8 +457,8 @@ static void branch_start(struct branch *b)
 			.expire_volumes = lifetime && f->spec.expire_volumes,
 			.commit = &(struct stack_commit){.id = b->commit, .secrets = b->secrets},
 			.followed = f->o.version.index};
-		const struct commit_order order = {.engine = b->poller->engine,
-						   .manager = b->poller->manager,
+		const struct commit_order order = {.engine = b->poller->duty.engine,
+						   .manager = b->poller->duty.manager,
 						   .url = f->spec.url,
 						   .branch = f->spec.branch,
 						   .credential = credential,
@@ -491,7 +479,7 @@ static void branch_start(struct branch *b)
 						    .scoped = access_is_scoped(rights.token)};
 
 		*(b->deploy ? &b->recheck : &b->run) =
-			engine_git_resolve(b->poller->engine, &request,
+			engine_git_resolve(b->poller->duty.engine, &request,
 					   b->deploy ? branch_rechecked : branch_resolved, b);
 	}
 }
@@ -513,7 +501,8 @@ static void branch_update(struct branch *b, const struct stack_follow *f)
 	b->follow = (const struct stack_follow *)object_ref(&f->o);
 	(void)git_remote_parse(f->spec.url, &b->remote, NULL);
 	if (!old)
-		branch_schedule(b, world_random_u64(manager_world(b->poller->manager)) % spread_ms);
+		branch_schedule(b, world_random_u64(manager_world(b->poller->duty.manager)) %
+					   spread_ms);
 	b->faults += old && f->fault && !old->fault;
 	if (renewed ||
 	    (old && (old->suspended || stale || old->spec.interval != f->spec.interval))) {
@@ -543,7 +532,7 @@ static void poller_drop(struct stack_poller *p, struct idset_entry *entry)
 /* Gives each followed stack a branch, and removes the other branches. */
 static void poller_sync(struct stack_poller *p)
 {
-	const struct store *store = manager_store(p->manager);
+	const struct store *store = manager_store(p->duty.manager);
 	const struct stack_follow *f;
 	struct store_walk w;
 
@@ -621,10 +610,10 @@ static uint64_t branch_next_ms(const struct branch *b, uint64_t now_ms)
 }
 
 /* A job that is due but not admitted needs no timer, because the end of another wakes us. */
-static void poller_run(struct world_timer *t)
+static void poller_run(struct duty *d)
 {
-	struct stack_poller *p = container_of(t, struct stack_poller, timer);
-	uint64_t now_ms = poller_now_ms(p), next_ms = UINT64_MAX;
+	struct stack_poller *p = container_of(d, struct stack_poller, duty);
+	uint64_t now_ms = duty_now_ms(&p->duty), next_ms = UINT64_MAX;
 	struct jobs running = {0};
 
 	poller_sync(p);
@@ -644,12 +633,13 @@ static void poller_run(struct world_timer *t)
 		next_ms = MIN_OF(next_ms, branch_next_ms(b, now_ms));
 	}
 	if (next_ms != UINT64_MAX)
-		world_timer_start(manager_world(p->manager), t, next_ms - now_ms);
+		duty_wake(d, next_ms - now_ms);
 }
 
-void stack_poller_serve(struct stack_poller *p, const struct control_request *r,
-			struct control_answer *ret)
+void stack_poller_serve(struct duty *d, const struct control_request *r, struct control_answer *ret)
 {
+	struct stack_poller *p = container_of(d, struct stack_poller, duty);
+
 	poller_sync(p);
 	IDSET_EACH (entry, &p->branches) {
 		struct branch *b = entry->pointer;
@@ -658,7 +648,7 @@ void stack_poller_serve(struct stack_poller *p, const struct control_request *r,
 			continue;
 		if (r->force) {
 			branch_request(b);
-			poller_wake(p);
+			duty_wake(&p->duty, 0);
 		}
 		*LIST_ADD(&ret->polls) = (struct follow_poll){
 			.stack = xstrdup(entry->id),
@@ -681,38 +671,35 @@ static void poller_on_secret(struct stack_poller *p, const char *name)
 		if (follow_secret_user(&b->follow->spec.secret_variables, name) ||
 		    follow_secret_user(&b->follow->spec.logins, name)) {
 			branch_request(b);
-			poller_wake(p);
+			duty_wake(&p->duty, 0);
 		}
 	}
 }
 
-static void poller_on_changed(void *arg, const struct object *old, const struct object *cur)
+static void poller_on_changed(struct duty *d, const struct object *old, const struct object *cur)
 {
 	if (!old && cur->kind == KIND_SECRET)
-		poller_on_secret(arg, object_name(cur));
+		poller_on_secret(container_of(d, struct stack_poller, duty), object_name(cur));
 	if ((cur ? cur : old)->kind == KIND_STACK_FOLLOW)
-		poller_wake(arg);
+		duty_wake(d, 0);
 }
 
-struct stack_poller *stack_poller_start(struct manager *m, struct engine *engine)
+static void poller_start(struct duty *d)
 {
-	struct stack_poller *p = xcalloc(1, sizeof *p);
-
-	*p = (struct stack_poller){.manager = m,
-				   .engine = engine,
-				   .watch = {.changed = poller_on_changed, .arg = p},
-				   .timer.fire = poller_run};
-	store_watch_add(manager_store(m), &p->watch);
-	if (store_count(manager_store(m), KIND_STACK_FOLLOW))
-		poller_wake(p);
-	return p;
+	if (store_count(manager_store(d->manager), KIND_STACK_FOLLOW))
+		duty_wake(d, 0);
 }
 
-void stack_poller_stop(struct stack_poller *p)
+static void poller_stop(struct duty *d)
 {
+	struct stack_poller *p = container_of(d, struct stack_poller, duty);
+
 	IDSET_EACH (entry, &p->branches)
 		poller_drop(p, entry);
-	store_watch_remove(manager_store(p->manager), &p->watch);
-	world_timer_stop(manager_world(p->manager), &p->timer);
-	free(p);
 }
+
+const struct duty_type stack_poller_duty = {.size = sizeof(struct stack_poller),
+					    .start = poller_start,
+					    .changed = poller_on_changed,
+					    .poll = poller_run,
+					    .stop = poller_stop};

@@ -3,14 +3,8 @@
  */
 #pragma once
 
-struct control_answer;
-struct control_request;
-struct engine;
-struct manager;
-struct stack_poller;
+#include "node/leader/duty.h"
 
-struct stack_poller *stack_poller_start(struct manager *m, struct engine *engine);
-void stack_poller_stop(struct stack_poller *p);
-/* Serves CONTROL_FOLLOW_POLL. */
-void stack_poller_serve(struct stack_poller *p, const struct control_request *r,
+/* Serves CONTROL_FOLLOW_POLL. `d` is the duty of the type stack_poller_duty. */
+void stack_poller_serve(struct duty *d, const struct control_request *r,
 			struct control_answer *ret);

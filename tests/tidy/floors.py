@@ -205,6 +205,7 @@ ROOMS = {
         "state": [],
         "relay": [],
         "leader": [],
+        "leader/backup": ["leader"],
         ".": ["state", "relay", "leader"],
     },
     "cli": {

@@ -12,6 +12,8 @@
 #define LIMIT_MAINTENANCE_RETRY_S 600        /* delay after failed maintenance */
 #define LIMIT_MAINTENANCE_LOCK_MS 1          /* retention removes stale locks, and retries once */
 #define LIMIT_MAINTENANCE_LOCKED_S 93600     /* without retention, until a lock is a problem */
+#define LIMIT_MAINTENANCE_OVERTAKEN 10u      /* jobs that may go before one that is due */
+#define LIMIT_MAINTENANCE_RECORD_MS 10000u   /* until a refused result is sent again */
 #define LIMIT_CHECK_LOCK_MS 20000            /* how long `backup check` waits for a lock */
 
 #define LIMIT_IMAGE_BACKUPS 256u /* images from no registry that a state's backup includes */

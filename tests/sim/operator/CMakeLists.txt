@@ -91,6 +91,7 @@ foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previ
 		room-ignored:silent-standby:--life
 		binds-ignored:unfit-target:--life
 		copy-abandoned:no-recovery:--life
+		results-outdated:cancelled-job:--backups jobs-forgotten:overlapping-jobs:--backups
 		impact-early:impact:--impact:--data impact-fresh:impact:--impact:--data
 		pause-falls-back:old-release:--life
 		label-required:lost-write:--life jobs-unbound:split-volume:--life

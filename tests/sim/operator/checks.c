@@ -82,6 +82,9 @@ static const struct {
 	[CHECK_FALSE_BACKUP] = {"false-backup", 0},
 	[CHECK_SILENT_DAMAGE] = {"silent-damage", 0},
 	[CHECK_WRONG_RESTORE] = {"wrong-restore", 0},
+	[CHECK_OVERLAPPING_JOBS] = {"overlapping-jobs", 0},
+	[CHECK_CANCELLED_JOB] = {"cancelled-job", 0},
+	[CHECK_STARVED_JOB] = {"starved-job", 0},
 	[CHECK_SIMULATION] = {"simulation", 0},
 };
 

@@ -6,6 +6,7 @@
 
 #include "agent/volume/volume_local.h"
 #include "base/str.h"
+#include "manager/rules/image_backups.h"
 #include "manager/rules/slot_volumes.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/life.h"
@@ -154,9 +155,14 @@ static void verifications_check(const struct store *s)
 
 void check_snapshot_forget(const struct store *s, const char *id)
 {
+	CLEANUP(strs_done) struct strs images = {0};
 	const struct slot_data *d;
 	struct store_walk w;
 
+	image_backups_list(store_repository(s)->images, &images);
+	if (strs_has(&images, id) || str_same(store_repository(s)->state.snapshot, id))
+		check_fail(CHECK_SNAPSHOT_IN_USE,
+			   "retention removes snapshot %.8s, which a rebuild needs", id);
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		if ((slot_operation_of(d) && str_same(d->operation->snapshot, id)) ||
 		    (slot_verification_of(d) && str_same(d->verification->snapshot, id)) ||
@@ -244,6 +250,7 @@ void check_backups_state(const struct store *s)
 	const char *why = backup_defect(s, data_shown(s));
 
 	verifications_check(s);
+	check_jobs_state(s);
 	if (has_lasted(LASTING_FALSE_BACKUP, why != NULL, WITHDRAW_US))
 		check_fail(CHECK_FALSE_BACKUP, "the database counts as protected, but %s",
 			   str_or_empty(why));

@@ -60,11 +60,6 @@ void movers_object_changed(const struct object *old, const struct object *cur);
 const char *kept_choose(struct host *h);
 unsigned kept_contents(struct host *h, const char *name);
 
-/* ---- repository.c ---- */
-
-/* Records a successful retention if one is due. It removes snapshots only with backups.h. */
-void retention_tick(const struct store *s);
-
 /* ---- shims.c ---- */
 
 #define SHIM_DELAYED 1 /* a freeze holds the container, so the operation must be repeated */

@@ -21,6 +21,8 @@ enum flaw flaw;
 bool flaw_select(const char *name)
 {
 	static const char *const names[] = {
+		[FLAW_RESULTS_OUTDATED] = "results-outdated",
+		[FLAW_JOBS_FORGOTTEN] = "jobs-forgotten",
 		[FLAW_IMPACT_EARLY] = "impact-early",
 		[FLAW_IMPACT_FRESH] = "impact-fresh",
 		[FLAW_EARLY_STOP] = "early-stop",

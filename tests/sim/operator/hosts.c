@@ -294,7 +294,6 @@ void hosts_tick(void)
 		h->connecting = true;
 		(void)host_after(h, random_in(1, SECOND), session_open, h);
 	}
-	retention_tick(replica_store(leader));
 	if (history.apps[APP_WEB].autoscales && history.sim.now / SECOND % MEASURE_S == 0)
 		loads_report(leader);
 }

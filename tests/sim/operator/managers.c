@@ -8,12 +8,13 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/crypt/seal.h"
+#include "base/crypt/secret_memory.h"
 #include "base/str.h"
 #include "manager/member/member.h"
 #include "model/swarm/cluster.h"
 #include "model/value/features.h"
 #include "node/leader/duties.h"
-#include "node/leader/repository_maintenance.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/follow.h"
 #include "sim/operator/life.h"
@@ -205,6 +206,8 @@ static void cluster_create(struct control *c)
 			(void *)object_new(KIND_REPOSITORY, REPOSITORY_ID, c->now_ns);
 
 		r->repository.id = xstrdup("simulated");
+		r->state_key = (struct bytes){secret_copy((uint8_t[SEAL_KEY_LEN]){0}, SEAL_KEY_LEN),
+					      SEAL_KEY_LEN};
 		changes_create(c->out, &r->o);
 	}
 }
@@ -276,6 +279,8 @@ static int guard_build(struct replica_op *op, struct control *c, struct err *e)
 	following.writes +=
 		c->out->n && (r->op == CONTROL_IMAGE_FOLLOW || r->op == CONTROL_FOLLOW_RESULT ||
 			      r->op == CONTROL_STACK_APPLY);
+	if (r->op == CONTROL_REPOSITORY_RESULT && rc < 0)
+		check_job_refused();
 	if (r->op == CONTROL_STACK_DISARM && r->target)
 		trace("  the stack is not rolled back: %s", r->target);
 	return rc;
@@ -341,15 +346,6 @@ struct clock_mark __wrap_manager_clock_mark(const struct manager_life *m, int64_
 }
 
 /* ---- Lives ---- */
-
-/* The maintenance does not start. repository.c stands in for it. */
-STUB(repository_maintenance_start, struct repository_maintenance *,
-     (struct manager * m, struct engine *engine), NULL);
-
-WRAP(repository_maintenance_stop);
-void wrap_repository_maintenance_stop(struct repository_maintenance *mt)
-{
-}
 
 static void on_leading(void *arg, bool leading)
 {
@@ -428,8 +424,8 @@ void leader_kill(uint64_t us)
 
 	trace("FAULT: the leader %s is killed for %u s", n->name, (unsigned)(us / SECOND));
 	fault_begin();
-	sim_node_crash(n);
 	history.leading_since = 0;
+	sim_node_crash(n);
 	hosts_leader_lost();
 	(void)sim_after(&history.sim, us, NULL, manager_restart, NULL, n);
 }

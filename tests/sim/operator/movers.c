@@ -88,12 +88,13 @@ int wrap_uname(struct utsname *ret)
 	return 0;
 }
 
-/* Moves the daemons' warnings and errors into the trace. */
+/* Moves the daemons' warnings and errors into the trace, and with backups.h the leader's too. */
 WRAP(log_line);
 __attribute__((format(printf, 2, 3))) void wrap_log_line(enum log_level level, const char *format,
 							 ...)
 {
-	bool traced = history.protects && (starting || host_running()) && level >= LOG_LEVEL_WARN;
+	bool traced = history.protects && (starting || host_running() || backups.active) &&
+		      level >= LOG_LEVEL_WARN;
 	char text[1024];
 	va_list args;
 

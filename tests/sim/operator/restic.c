@@ -3,23 +3,11 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_restic.h"
 #include "agent/restic/cache.h"
+#include "agent/restic/command.h"
 #include "base/str.h"
 #include "manager/rules/slot_volumes.h"
 #include "sim/operator/backups.h"
-
-struct restic {
-	struct host *host;
-	struct restic_command command; /* without its pointers to data */
-	char *repository;              /* its ID */
-	struct strs args;
-	struct file *dir;
-	struct thread *thread;
-	bool canceled;
-	struct buf output;
-	struct err err;
-};
 
 struct saved_snapshots saved_snapshots;
 
@@ -71,25 +59,31 @@ static json_t *listing_make(const struct restic *r, const char *id)
 	return listing;
 }
 
-static void backup_run(struct restic *r)
+void saved_snapshot_add(struct restic *r, char *id, struct file *files)
 {
-	struct saved_snapshot s = {
-		.files = xmemdup(&(struct file){.host = r->host, .is_dir = true}, sizeof *s.files)};
-	auto_free char *line = NULL;
-	unsigned data[VOLUMES];
+	auto_free char *line = xasprintf("{\"snapshot_id\":\"%s\"}", id);
 
-	files_copy(r->dir, s.files);
-	version_read(s.files, "a backup", data);
-	s.id = snapshot_id(data);
-	s.listing = listing_make(r, s.id);
-	s.repository = xstrdup(r->repository);
-	*LIST_ADD(&saved_snapshots) = s;
-	trace("    %s has backed up write %u", r->host->node.name, data[VOLUME_DATA]);
-	line = xasprintf("{\"snapshot_id\":\"%s\"}", s.id);
-	r->command.line(r->command.arg, line);
+	*LIST_ADD(&saved_snapshots) = (struct saved_snapshot){.id = id,
+							      .repository = xstrdup(r->repository),
+							      .listing = listing_make(r, id),
+							      .files = files};
+	if (r->command.line)
+		r->command.line(r->command.arg, line);
 }
 
-static void listing_print(const char *repository, struct buf *out)
+static void backup_run(struct restic *r)
+{
+	struct file *files =
+		xmemdup(&(struct file){.host = r->host, .is_dir = true}, sizeof *files);
+	unsigned data[VOLUMES];
+
+	files_copy(r->dir, files);
+	version_read(files, "a backup", data);
+	trace("    %s has backed up write %u", r->host->node.name, data[VOLUME_DATA]);
+	saved_snapshot_add(r, snapshot_id(data), files);
+}
+
+void listing_print(const char *repository, struct buf *out)
 {
 	json_auto_t *all = json_array();
 	auto_free char *text = NULL;
@@ -126,8 +120,8 @@ static void restore_run(struct restic *r, const struct saved_snapshot *s)
 static void command_run(void *arg)
 {
 	struct restic *r = arg;
-	const char *name = r->args.v[0];
-	bool saves = str_same(name, "backup"), restores = str_same(name, "restore");
+	enum restic_op op = r->command.op;
+	bool saves = op == RESTIC_BACKUP, restores = op == RESTIC_RESTORE;
 	const struct saved_snapshot *s;
 
 	if (!r->canceled)
@@ -138,14 +132,14 @@ static void command_run(void *arg)
 	} else if ((saves && (!r->dir || action_fails(r->host, ORDER_BACKUP))) ||
 		   (restores && (!r->dir || !s || site_of(r->host)->disk_full ||
 				 action_fails(r->host, ORDER_FETCH)))) {
-		(void)err_set(&r->err, -EIO, "restic %s has failed", name);
+		(void)err_set(&r->err, -EIO, "restic %s has failed", r->args.v[0]);
 	} else if (saves) {
 		backup_run(r);
 	} else if (restores) {
 		restore_run(r, s);
-	} else if (str_same(name, "snapshots") && str_has_prefix(r->args.v[r->args.n - 1], "--")) {
+	} else if (op == RESTIC_SNAPSHOTS && str_has_prefix(r->args.v[r->args.n - 1], "--")) {
 		listing_print(r->repository, &r->output);
-	} else if (str_same(name, "snapshots")) {
+	} else if (op == RESTIC_SNAPSHOTS) {
 		auto_free char *text = s ? json_dumps(s->listing, 0) : NULL;
 
 		(void)buf_addf(&r->output, "[%s]", str_or_empty(text));
@@ -154,7 +148,7 @@ static void command_run(void *arg)
 	}
 }
 
-static void command_on_done(void *arg)
+void restic_finish(void *arg)
 {
 	auto_free struct restic *r = arg;
 
@@ -162,6 +156,7 @@ static void command_on_done(void *arg)
 	buf_done(&r->output);
 	strs_done(&r->args);
 	free(r->repository);
+	free(r->key);
 }
 
 WRAP(engine_restic_run);
@@ -169,23 +164,28 @@ struct restic *wrap_engine_restic_run(struct engine *engine, const struct restic
 {
 	struct restic *r = xmalloc(sizeof *r);
 
-	*r = (struct restic){.host = engine_host(engine),
+	*r = (struct restic){.host = engine ? engine_host(engine) : NULL,
 			     .command = *c,
 			     .repository = xstrdup(c->repository->id),
 			     .dir = c->dir ? file_at(c->dir) : NULL,
 			     .output = BUF_INIT(SIZE_MAX)};
-	for (const char *const *arg = c->args; *arg; arg++)
-		strs_add(&r->args, *arg);
+	restic_arguments_add(c, &r->args);
 	if (!c->repository->id)
-		check_fail(CHECK_SIMULATION, "%s runs restic without a repository",
-			   r->host->node.name);
-	r->thread = thread_start(r->host, command_run, command_on_done, r);
+		check_fail(CHECK_SIMULATION, "restic runs without a repository");
+	if (r->host)
+		r->thread = thread_start(r->host, command_run, restic_finish, r);
+	else
+		leader_restic_start(r, c->repository);
 	return r;
 }
 
 WRAP(engine_restic_cancel);
 void wrap_engine_restic_cancel(struct restic *r)
 {
+	if (!r->host) {
+		leader_restic_cancel(r);
+		return;
+	}
 	r->canceled = true;
 	thread_wake(r->thread);
 }

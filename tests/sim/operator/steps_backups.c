@@ -228,6 +228,14 @@ static void step_repair(void)
 		s->removed |= s->damaged;
 }
 
+static void repository_send(enum control_op op, struct swarm_repository *r)
+{
+	backups.replaced_at = UINT64_MAX; /* while the request is in flight */
+	if (command_send(&(struct control_request){.op = op, .repository = r}) < 0)
+		check_command_refused();
+	backups.replaced_at = history.sim.now;
+}
+
 /* Switches to the other one of two repositories. */
 static void step_repository_change(void)
 {
@@ -240,10 +248,61 @@ static void step_repository_change(void)
 
 	command_begin("backup enable %s", id);
 	backups.repaired = true;
-	if (command_send(
-		    &(struct control_request){.op = CONTROL_REPOSITORY_SET, .repository = &r}) < 0)
-		check_command_refused();
+	repository_send(CONTROL_REPOSITORY_SET, &r);
 	time_pass(random_in(0, 45 * SECOND));
+}
+
+static void step_password(void)
+{
+	auto_free char *id = xstrdup(store_repository(leader_await())->repository.id);
+	uint8_t key[SEAL_KEY_LEN] = {0};
+	struct swarm_repository r = {.repository.id = id, .state_key = {key, sizeof key}};
+
+	command_begin("backup password");
+	repository_keys_add(&r);
+	repository_send(CONTROL_REPOSITORY_PASSWORD, &r);
+	table_done(&repository_keys_table, &r.keys);
+	free(r.repository.key);
+	time_pass(random_in(0, 20 * SECOND));
+}
+
+/* Creates services whose images came from no registry. They have no tasks, and are no apps. */
+static void step_images(struct app *db)
+{
+	static unsigned created;
+
+	for (uint64_t n = random_in(1, 3); n; n--) {
+		auto_free char *json = NULL;
+		struct service_spec spec = {0};
+
+		created++;
+		json = xasprintf(
+			"{\"Name\":\"tool%u\",\"Mode\":{\"Replicated\":{\"Replicas\":0}},"
+			"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"sha256:%08x%056d\"}}}",
+			created, created, 0);
+		(void)json_read(&service_spec_table, json, strlen(json), &spec, NULL);
+		command_begin("service create %s", spec.name);
+		if (command_send(&(struct control_request){.op = CONTROL_SERVICE_CREATE,
+							   .service = &spec}) < 0)
+			check_command_refused();
+		table_done(&service_spec_table, &spec);
+	}
+	time_pass(random_in(0, 10 * SECOND));
+	if (chance(50))
+		step_password();
+	else
+		backup_take(db);
+}
+
+/* Takes backups faster than the state can follow, so that a backup of the state is always due. */
+static void step_many_backups(struct app *db)
+{
+	backups.slow_state = true;
+	for (unsigned n = 0; n < 45; n++) {
+		backup_take(db);
+		time_pass(random_in(10 * SECOND, 15 * SECOND));
+	}
+	backups.slow_state = false;
 }
 
 static void files_mount_edit(struct service_spec *spec, const void *arg)
@@ -383,6 +442,12 @@ void step_backups(struct app *db)
 		(kind < 40 ? step_volume_add : step_staging)(db);
 	else if (kind < 60 && repository_is_damaged(leader_await()))
 		step_repair();
+	else if (kind >= 98)
+		step_many_backups(db);
+	else if (kind >= 91)
+		step_images(db);
+	else if (kind >= 87)
+		step_password();
 	else
 		step_verify_crossed(db);
 }

@@ -231,12 +231,14 @@ static void a_run_that_outlasts_its_interval_lets_retention_run(void **state)
 	time_pass(MINUTE);
 	assert_int_equal(data()->verification->ended, ended);
 	r = store_repository(c->store);
-	assert_ok(ask((struct control_request){
-			  .op = CONTROL_REPOSITORY_RESULT,
-			  .version = r->o.version.index,
-			  .repository = &(struct swarm_repository){.prune = {.succeeded = c->now,
-									     .ended = c->now}}}),
-		  &last);
+	assert_ok(
+		ask((struct control_request){
+			.op = CONTROL_REPOSITORY_RESULT,
+			.version = r->invalidated,
+			.repository = &(struct swarm_repository){.repository.id = r->repository.id,
+								 .prune = {.succeeded = c->now,
+									   .ended = c->now}}}),
+		&last);
 	work();
 	assert_true(data()->verification->started > ended);
 }

@@ -103,29 +103,33 @@ static void pin_add(const char *service, struct image_pin pin)
 static void record(struct swarm_repository r)
 {
 	const struct control_request request = {.op = CONTROL_REPOSITORY_RESULT,
-						.version = store_repository(store)->o.version.index,
+						.version = store_repository(store)->invalidated,
 						.repository = &r};
 
+	r.repository.id = store_repository(store)->repository.id;
 	assert_int_equal(ask(store, &request, NULL), 0);
 	table_free(&image_backups_table, r.images);
 }
 
 static void state_saved(const struct strs *listed, const char *error)
 {
-	record((struct swarm_repository){.state = {.ended = NOW, .error = TEXT(error)},
-					 .images = image_backups_for_state(store, listed)});
+	record((struct swarm_repository){
+		.state = {.ended = NOW, .error = TEXT(error)},
+		.images = image_backups_for_state(store, store_repository(store)->images, listed)});
 }
 
 /* Records an attempt, which has failed if `snapshot` is NULL. */
 static void attempted(unsigned n, const char *snapshot)
 {
-	record((struct swarm_repository){
-		.images = image_backups_after(
-			store, &(struct image_backup){.id = ID(n),
-						      .name = TEXT("web"),
-						      .snapshot = TEXT(snapshot),
-						      .error = snapshot ? NULL : TEXT("lost"),
-						      .ended = NOW})});
+	struct id_text id = id_of(n);
+	struct image_backup attempt = {.id = id.text,
+				       .name = TEXT("web"),
+				       .snapshot = TEXT(snapshot),
+				       .error = snapshot ? NULL : TEXT("lost"),
+				       .ended = NOW};
+	const struct image_backups images = {.all = {&attempt, 1}};
+
+	record((struct swarm_repository){.images = table_dup(&image_backups_table, &images)});
 }
 
 static int64_t next_due(void)
@@ -266,7 +270,42 @@ static void nothing_is_saved_until_all_managers_are_upgraded(void **state)
 	level_set(FEATURE_IMAGE_BACKUPS - 1);
 	PIN(service_add("web", "web"), 1, .tagged_ns = 1);
 	assert_int_equal(next_due(), INT64_MAX);
-	assert_null(image_backups_for_state(store, NULL));
+	assert_null(image_backups_for_state(store, NULL, NULL));
+}
+
+static const struct image_backup *record_of(unsigned n)
+{
+	return image_backup_find(store_repository(store)->images, ID(n));
+}
+
+static void a_state_keeps_the_images_that_were_saved_while_it_ran(void **state)
+{
+	struct image_backups *needs;
+
+	(void)service_add("lost", ID(1));
+	(void)service_add("unsaved", ID(2));
+	attempted(1, "gone");
+	needs = image_backups_for_state(store, store_repository(store)->images, &(struct strs){0});
+	(void)service_add("later", ID(3));
+	attempted(1, "first");
+	attempted(2, "second");
+	attempted(3, "third");
+	record((struct swarm_repository){.state.ended = NOW, .images = needs});
+	assert_int_equal(next_due(), INT64_MAX);
+	assert_string_equal(record_of(1)->snapshot, "first");
+	assert_true(record_of(1)->in_state && record_of(2)->in_state && !record_of(3)->in_state);
+	assert_true(image_backups_need_state(store));
+}
+
+static void a_state_waits_for_other_new_images_but_not_for_their_retries(void **state)
+{
+	(void)service_add("web", ID(1));
+	(void)service_add("api", ID(2));
+	attempted(1, "snapshot");
+	assert_false(image_backups_state_is_due(store, NOW + 2 * DELAY, DELAY));
+	attempted(2, NULL);
+	assert_true(next_due() < NOW + 2 * DELAY);
+	assert_true(image_backups_state_is_due(store, NOW + 2 * DELAY, DELAY));
 }
 
 static void images_beyond_the_limit_are_a_problem(void **state)
@@ -347,6 +386,8 @@ int main(void)
 		CASE(an_image_is_saved_again_if_a_complete_listing_or_a_new_repository_lacks_it),
 		CASE(a_failure_is_a_problem_and_is_retried_until_the_image_is_not_needed),
 		CASE(nothing_is_saved_until_all_managers_are_upgraded),
+		CASE(a_state_keeps_the_images_that_were_saved_while_it_ran),
+		CASE(a_state_waits_for_other_new_images_but_not_for_their_retries),
 		CASE(images_beyond_the_limit_are_a_problem),
 		CASE(retention_removes_only_own_images_that_no_remaining_state_needs),
 	};

@@ -606,8 +606,8 @@ static void an_admins_commit_removes_no_earlier_snapshot(void **state)
 static void backups_that_a_token_turns_on_remove_no_earlier_snapshot(void **state)
 {
 	web_begin();
-	web_deploy("ci", OFF, RELEASE(1));
-	web_deploy("ci", KEEP("1"), RELEASE(1));
+	web_deploy("ci", OFF, RELEASE(2));
+	web_deploy("ci", KEEP("1"), RELEASE(2));
 	web_back_up(2);
 	assert_expired("3");
 	assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));

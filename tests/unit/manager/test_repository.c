@@ -37,14 +37,15 @@ static int enable(const char *id)
 
 static int record(uint64_t version, struct swarm_repository r)
 {
+	r.repository.id = store_repository(store)->repository.id;
 	return ask(store,
 		   &(struct control_request){
 			   .op = CONTROL_REPOSITORY_RESULT, .version = version, .repository = &r},
 		   NULL);
 }
-#define RECORD(...)                                                       \
-	assert_int_equal(record(store_repository(store)->o.version.index, \
-				(struct swarm_repository){__VA_ARGS__}),  \
+#define RECORD(...)                                                      \
+	assert_int_equal(record(store_repository(store)->invalidated,    \
+				(struct swarm_repository){__VA_ARGS__}), \
 			 0)
 
 static void object_put(struct object *o)
@@ -288,10 +289,35 @@ static void a_result_is_no_write_of_a_client_and_needs_its_repository(void **sta
 
 	RECORD(.state = {.succeeded = 10, .ended = 20});
 	assert_true(inventory_digest(store) == digest);
-	version = store_repository(store)->o.version.index;
+	version = store_repository(store)->invalidated;
 	assert_int_equal(enable("second"), 0);
 	assert_true(inventory_digest(store) != digest);
 	assert_int_equal(record(version, (struct swarm_repository){.state.ended = 30}), -ESTALE);
+}
+
+static void a_result_outlasts_other_results_but_no_request_of_a_user(void **state)
+{
+	uint64_t version = store_repository(store)->invalidated;
+	const struct swarm_repository saved = {.state = {.succeeded = 10, .ended = 20}};
+
+	RECORD(.prune = {.succeeded = 10, .ended = 15});
+	assert_int_equal(record(version, saved), 0);
+	assert_true(store_repository(store)->prune.ended == 15 &&
+		    store_repository(store)->state.ended == 20);
+	for (int removes = 0; removes <= 1; removes++) {
+		auto_free char *id = xstrdup(store_repository(store)->repository.id);
+
+		version = store_repository(store)->invalidated;
+		if (removes)
+			assert_int_equal(
+				ask(store,
+				    &(struct control_request){.op = CONTROL_REPOSITORY_REMOVE},
+				    NULL),
+				0);
+		assert_int_equal(enable(id), 0);
+		assert_int_equal(record(version, saved), -ESTALE);
+		assert_int_equal(record(version, (struct swarm_repository){.check.ended = 1}), 0);
+	}
 }
 
 #define SAVED(id_, swarm_, slot_)                                                              \
@@ -332,6 +358,7 @@ int main(void)
 		CASE(backups_have_a_default_retention_unless_they_are_off),
 		CASE(the_default_retention_spares_snapshots_from_before_the_default_backups),
 		CASE(a_result_is_no_write_of_a_client_and_needs_its_repository),
+		CASE(a_result_outlasts_other_results_but_no_request_of_a_user),
 		CASE(a_rebuild_holds_unplaced_slots_and_ignores_other_swarms),
 	};
 

@@ -173,19 +173,24 @@ static void a_check_is_due_daily_and_then_overdue(void **state)
 			 repository()->check.ended + LIMIT_CHECK_RETRY_S * NS_PER_SEC);
 }
 
-/* Records a listing in which this swarm's snapshots reach this date, or 1 if it has none. */
+/* Records a listing in which this swarm's snapshots reach this date. */
 static void listing_record(int64_t highest_date)
 {
-	controllers_ask(c, &(struct control_request){.op = CONTROL_REPOSITORY_RESULT,
-						     .version = repository()->o.version.index,
-						     .repository = &(struct swarm_repository){
-							     .highest_date = highest_date}});
+	controllers_ask(c, &(struct control_request){
+				   .op = CONTROL_REPOSITORY_RESULT,
+				   .version = repository()->invalidated,
+				   .repository = &(struct swarm_repository){
+					   .repository.id = repository()->repository.id,
+					   .highest_dated = highest_date == REPOSITORY_NO_SNAPSHOTS
+								    ? NULL
+								    : TEXT("newest"),
+					   .highest_date = highest_date}});
 }
 
 static void retention_waits_for_a_check_after_backups_are_enabled_again(void **state)
 {
 	start();
-	listing_record(1);
+	listing_record(REPOSITORY_NO_SNAPSHOTS);
 	listing_record(c->now);
 	assert_true(repository_check_due(repository(), PERIOD, c->now) > c->now);
 	assert_false(retention_is_suspended());
@@ -207,11 +212,11 @@ static void retention_waits_for_a_check_after_backups_are_enabled_again(void **s
 static void retention_waits_for_a_check_after_a_return_to_a_repository(void **state)
 {
 	start();
-	listing_record(1);
+	listing_record(REPOSITORY_NO_SNAPSHOTS);
 	time_pass(2 * LIMIT_CHECK_OVERDUE_S * NS_PER_SEC);
 	RECORD(.read = CHECK_ALL_PARTS, .damage = TEXT("a file is missing"));
 	enable("second", NULL);
-	listing_record(1);
+	listing_record(REPOSITORY_NO_SNAPSHOTS);
 	enable("first", NULL);
 	listing_record(c->now);
 	assert_true(repository_check_due(repository(), PERIOD, c->now) <= c->now);
@@ -431,9 +436,10 @@ static bool verification_saves_state(void)
 	struct swarm_repository saved = {0};
 
 	time_pass(MINUTE);
+	saved.repository.id = repository()->repository.id;
 	saved.state.ended = saved.state.succeeded = c->now;
 	controllers_ask(c, &(struct control_request){.op = CONTROL_REPOSITORY_RESULT,
-						     .version = repository()->o.version.index,
+						     .version = repository()->invalidated,
 						     .repository = &saved});
 	time_pass(MINUTE);
 	assert_ok(request(CONTROL_SLOT_VERIFY, NULL), &last);

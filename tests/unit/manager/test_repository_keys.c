@@ -53,6 +53,7 @@ static void record(const char *state_error, const char *fault, const char *error
 {
 	const struct swarm_repository *old = store_repository(store);
 	struct swarm_repository r = {
+		.repository.id = old->repository.id,
 		.state = {.succeeded = 10, .ended = 20, .error = TEXT(state_error)},
 		.keys = {.checked = true,
 			 .superseded = old->keys.superseded,
@@ -61,7 +62,7 @@ static void record(const char *state_error, const char *fault, const char *error
 
 	assert_int_equal(ask(store,
 			     &(struct control_request){.op = CONTROL_REPOSITORY_RESULT,
-						       .version = old->o.version.index,
+						       .version = old->invalidated,
 						       .repository = &r},
 			     NULL),
 			 0);
@@ -135,24 +136,6 @@ static void a_rebuild_keeps_the_superseded_keys(void **state)
 	assert_true(strs_has(&store_repository(store)->keys.superseded, "aaaaaaaa"));
 	assert_false(repository_keys_are_removable(store_repository(store)));
 	table_done(&swarm_repository_table, &access);
-}
-
-static void an_older_manager_prevents_a_change_and_gets_no_records(void **state)
-{
-	store_free(store); /* the setup has raised its feature level */
-	store = with_cluster();
-	manager_level_set(FEATURE_BACKUP_KEYS - 1);
-	assert_int_equal(ENABLE("first", 1), 0);
-	assert_int_equal(CHANGE(1, 2, NULL), -EINVAL);
-	assert_int_equal(request(CONTROL_REPOSITORY_SET, "first", 0, 2, "aaaaaaaa"), 0);
-	record(NULL, "gone", NULL);
-	assert_true(table_equal(&repository_keys_table, &store_repository(store)->keys,
-				&(struct repository_keys){0}));
-	manager_level_set(FEATURE_BACKUP_KEYS);
-	record(NULL, NULL, NULL);
-	assert_true(store_cluster(store)->feature_level < FEATURE_BACKUP_KEYS);
-	assert_int_equal(CHANGE(2, 3, NULL), 0);
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_BACKUP_KEYS);
 }
 
 static void keys_are_removed_only_once_the_new_password_can_rebuild(void **state)
@@ -267,7 +250,6 @@ int main(void)
 		CASE(another_repository_inherits_no_keys),
 		CASE(a_change_can_be_repeated_but_not_overtaken),
 		CASE(a_rebuild_keeps_the_superseded_keys),
-		CASE(an_older_manager_prevents_a_change_and_gets_no_records),
 		CASE(keys_are_removed_only_once_the_new_password_can_rebuild),
 		cmocka_unit_test(a_missing_key_is_a_fault_and_a_key_in_use_is_never_superseded),
 		cmocka_unit_test(

@@ -16,7 +16,7 @@
 #include "model/swarm/image_follow.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
-#include "node/leader/image_follower.h"
+#include "node/leader/duty.h"
 #include "unit/wrap.h"
 
 #define INTERVAL_S 10
@@ -31,7 +31,7 @@ struct query {
 };
 
 static struct controllers *c;
-static struct image_follower *follower;
+static struct duty *follower;
 static struct world_timer *timer; /* NULL unless it is running */
 static uint64_t timer_ms;
 static struct err last;
@@ -189,8 +189,8 @@ static void pass(unsigned seconds)
 
 static void leader_change(void)
 {
-	image_follower_stop(follower);
-	follower = image_follower_start(NULL, NULL);
+	duty_stop(follower);
+	follower = duty_start(&image_follower_duty, NULL, NULL);
 }
 
 static void push(unsigned build)
@@ -322,13 +322,13 @@ static int setup(void **state)
 	registry.build = 1;
 	writes = 0;
 	job_state = TASK_COMPLETE;
-	follower = image_follower_start(NULL, NULL);
+	follower = duty_start(&image_follower_duty, NULL, NULL);
 	return 0;
 }
 
 static int teardown(void **state)
 {
-	image_follower_stop(follower);
+	duty_stop(follower);
 	controllers_free(c);
 	return 0;
 }
