@@ -35,9 +35,6 @@ shoal_sim_seeds(sim/operator 1200 60 shoal-sim-operator)
 shoal_sim_seeds(sim/operator-rollbacks 600 60 shoal-sim-operator --rollbacks)
 shoal_sim_seeds(sim/operator-backups 60 12 shoal-sim-operator --backups)
 shoal_sim_seeds(sim/operator-impact 90 12 shoal-sim-operator --impact --data)
-# In this history, a slot is bound to empty volumes before their creation times are known.
-add_test(NAME sim/operator-backups-bound COMMAND shoal-sim-operator --backups --seeds 1307)
-set_tests_properties(sim/operator-backups-bound PROPERTIES TIMEOUT 600)
 # In this history, a drain is overdue while the last good version starts in another slot.
 add_test(NAME sim/operator-drain-overdue COMMAND shoal-sim-operator --seeds 1621)
 set_tests_properties(sim/operator-drain-overdue PROPERTIES TIMEOUT 600)

@@ -319,6 +319,20 @@ static void an_added_or_recreated_volume_is_backed_up_once_it_exists(void **stat
 	assert_renewed();
 }
 
+static void a_backup_ends_with_a_binding_although_its_creation_times_were_unknown(void **state)
+{
+	swarm_start(LABELS(BACKUP_LABEL, "@yearly"));
+	enable("first", NULL);
+	assert_ok(request(CONTROL_SLOT_BACKUP, NULL), &last);
+	work();
+	assert_true(data()->backup->succeeded);
+	stalled = ORDER_BACKUP;
+	assert_ok(request(CONTROL_SERVICE_BIND, "n2"), &last);
+	work();
+	volumes_report(2);
+	assert_false(data()->backup->succeeded || data()->backup->snapshot);
+}
+
 #define OTHER_ID "ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff"
 
 static void restore(const char *snapshot, bool older)
@@ -513,6 +527,7 @@ int main(void)
 		CASE(append_only_lasts_until_it_is_turned_off_also_in_a_rebuild),
 		CASE(another_repository_is_backed_up_at_once),
 		CASE(an_added_or_recreated_volume_is_backed_up_once_it_exists),
+		CASE(a_backup_ends_with_a_binding_although_its_creation_times_were_unknown),
 		CASE(a_backup_follows_the_restore_of_an_earlier_snapshot),
 		CASE(the_restore_of_a_rebuild_needs_no_new_backup),
 		CASE(a_restore_refuses_a_snapshot_that_the_node_would_refuse),
