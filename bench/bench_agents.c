@@ -18,7 +18,6 @@
  *                             ever ran, a digest of the former's IDs, and the sessions lost so far
  * empty      empty TIME       once no agent has a task
  * load N     (none)           the agents report once that each task uses N billionths of a CPU
- * upgrade    (none)           the agents report this version's feature level from now on
  *
  * TIME is the wall clock in nanoseconds.
  */
@@ -160,7 +159,8 @@ static void join_closed(struct stream *s, const struct err *why, void *data)
 static void join_open(struct stream *s, void *data)
 {
 	struct joining *j = data;
-	struct join_request r = {.token = j->crowd->token,
+	struct join_request r = {.feature_level = FEATURE_LEVEL,
+				 .token = j->crowd->token,
 				 .csr = j->crowd->csr.p,
 				 .hostname = j->agent->hostname,
 				 .listen_addr = (char *)(uintptr_t) ":2377"};
@@ -207,14 +207,6 @@ static void cut_one(struct crowd *c)
 	sim_agent_cut(most);
 }
 
-static void upgrade_all(struct crowd *c)
-{
-	c->fleet.feature_level = FEATURE_LEVEL;
-	for (size_t i = 0; i < c->n; i++)
-		if (c->agents[i].session)
-			session_client_describe(c->agents[i].session);
-}
-
 static void command(struct crowd *c, const char *line)
 {
 	if (strncmp(line, "expect ", 7) == 0) {
@@ -232,8 +224,6 @@ static void command(struct crowd *c, const char *line)
 			sim_agent_load(&c->agents[i], strtoll(line + 5, NULL, 10));
 	} else if (strcmp(line, "cut") == 0) {
 		cut_one(c);
-	} else if (strcmp(line, "upgrade") == 0) {
-		upgrade_all(c);
 	} else {
 		(void)fprintf(stderr, "bench_agents: unknown command: %s\n", line);
 		_exit(2);

@@ -67,7 +67,6 @@ def progress(figures: dict[str, float]) -> dict[str, float]:
 
 def join(api: Any, crowd: Any) -> dict[str, float]:
     begin = time.perf_counter()
-    crowd.tell("upgrade")  # like agents of this version, they get the routing mesh's table
     crowd.hear_times("joined", "open")
     wait_until("the agents are ready", lambda: ready(api, crowd.count), 0.2)
     return {"million_joined": since_ms(begin)}

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from agents import POLL_S, Crowd, alone_again, drain, gone, place, ready
-from engines import Refused, wait_until
+from engines import wait_until
 from measures import FIGURES, MEASURES, Measure, since_ms, wait_leader
 
 AGENTS, TASKS, SERVICES = 100, 1000, 10
@@ -17,18 +17,11 @@ FIGURES.update({
 })
 
 
-def start(api: Any) -> bool:
-    """Returns False while the managers still take some agents for older versions."""
+def start(api: Any) -> None:
     swarm = api.ask("GET", "/swarm")
     config = swarm["Spec"]["CAConfig"]
     config["ForceRotate"] = config.get("ForceRotate", 0) + 1
-    try:
-        api.ask("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])
-    except Refused as error:
-        if "requires a newer version" not in str(error):
-            raise
-        return False
-    return True
+    api.ask("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])
 
 
 def is_complete(api: Any) -> bool:
@@ -51,12 +44,11 @@ def rotation(target: Any) -> Iterator[dict[str, float]]:
     made: list[str] = []
     try:
         crowd.hear_times("joined", "open")
-        crowd.tell("upgrade")
         wait_until("the agents are ready", lambda: ready(api, count), POLL_S)
         made = place(api, crowd, target.image, tasks, SERVICES)[0]
         while True:
             before = running_tasks(api)
-            wait_until("the rotation starts", lambda: start(api), POLL_S)
+            start(api)
             begin = time.perf_counter()
             wait_until("the rotation is complete", lambda: is_complete(api), 0.2)
             yield {"rotation_complete": since_ms(begin), "rotation_tasks_restarted": len(before - running_tasks(api))}

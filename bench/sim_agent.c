@@ -1,6 +1,7 @@
 /*
  * Simulated agents for bench_agents. See sim_agent.h.
  */
+#include "model/value/features.h"
 #include "sim_agent.h"
 
 #include <stdio.h>
@@ -227,10 +228,9 @@ static void on_describe(void *arg, struct session_open *ret)
 	table_copy(&tls_info_table, &d->tls, &a->tls);
 	d->trust = (struct bytes){xmalloc(SHA256_LEN), SHA256_LEN};
 	trust_digest_of(a->roots, a->chain, d->trust.p);
-	d->feature_level = a->fleet->feature_level;
+	d->feature_level = FEATURE_LEVEL;
 	d->session_version = STREAM_VERSION_MAX;
-	if (d->feature_level >= FEATURE_NETWORKING)
-		d->uplink_mtu = UPLINK_MTU;
+	d->uplink_mtu = UPLINK_MTU;
 	if (a->mesh_version)
 		*LIST_ADD(&ret->known) = (struct session_known){.network = xstrdup(SESSION_MESH),
 								.version = a->mesh_version};

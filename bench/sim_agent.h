@@ -28,7 +28,6 @@ struct sim_fleet {
 	size_t assigned, running;           /* wanted tasks, and how many of them are running */
 	struct pkey *key;                   /* shared by all agents */
 	const char *csr;                    /* PEM, for that key */
-	uint32_t feature_level;             /* that the agents report */
 	size_t refused;                     /* failed connections and lost sessions */
 	void (*moved)(struct sim_fleet *f); /* called when a counter changes */
 };

@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "cli/refusal.h"
 #include "cli/text.h"
 
 __attribute__((format(printf, 3, 0))) static void
@@ -39,5 +40,8 @@ void cli_message_lines(const struct cli *c, const char *format, ...)
 int cli_fail(struct cli *c, const struct err *e)
 {
 	cli_message_lines(c, "%s", err_text(e));
+	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
+		cli_message(c, "The daemon does not know this request. Check the names in the "
+			       "command, and compare the versions with `shoal version`.");
 	return 1;
 }

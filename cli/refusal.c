@@ -12,7 +12,7 @@
 #include "cli/cli.h"
 #include "model/wire/error_code.h"
 
-/* The phrases are those of dockerd and of releases that send no codes. Never reword them. */
+/* The phrases are those of dockerd, and one of release 0.4.0. Never reword them. */
 static const struct {
 	const char *code;
 	const char *phrases[2];
@@ -21,18 +21,11 @@ static const struct {
 	[REFUSAL_NO_ROUTE] = {ERROR_CODE_NO_ROUTE, {"page not found"}, true},
 	[REFUSAL_OUTDATED] = {ERROR_CODE_OUTDATED, {"update out of sequence"}, false},
 	[REFUSAL_NOT_MANAGER] = {ERROR_CODE_NOT_MANAGER, {"not a swarm manager"}, false},
-	[REFUSAL_UNAUTHENTICATED] = {ERROR_CODE_UNAUTHENTICATED,
-				     {"authentication required"},
-				     false},
-	[REFUSAL_COMPOSE_READER] = {ERROR_CODE_COMPOSE_READER,
-				    {"cannot read the Compose files"},
-				    false},
-	[REFUSAL_LOGS_UNSURE] = {ERROR_CODE_LOGS_UNSURE,
-				 {"; a node that is not available may have its logs"},
-				 true},
+	[REFUSAL_UNAUTHENTICATED] = {ERROR_CODE_UNAUTHENTICATED, {NULL}, false},
+	[REFUSAL_COMPOSE_READER] = {ERROR_CODE_COMPOSE_READER, {NULL}, false},
+	[REFUSAL_LOGS_UNSURE] = {ERROR_CODE_LOGS_UNSURE, {NULL}, true},
 	[REFUSAL_WRONG_PASSWORD] = {ERROR_CODE_WRONG_PASSWORD, {"the password is wrong"}, false},
 	[REFUSAL_NO_GOOD_VERSION] = {NULL, {"unrecognized rollback option good"}, false},
-	[REFUSAL_NO_DRY_RUN] = {NULL, {"unknown query parameter \"dry-run\""}, false},
 	[REFUSAL_NO_IMAGE] = {NULL, {"image"}, true},
 	[REFUSAL_NO_USER] = {NULL, {"unable to find user ", "unable to find group "}, false},
 	[REFUSAL_NO_COMMAND] = {NULL, {"not found", "no such file or directory"}, false},
@@ -59,7 +52,8 @@ bool refusal_is(const struct cli *c, const struct err *e, enum refusal refusal)
 		return false;
 	if (c && c->failed_code[0] && refusals[refusal].code)
 		return strcmp(c->failed_code, refusals[refusal].code) == 0;
-	return strstr(err_text(e), phrases[0]) || (phrases[1] && strstr(err_text(e), phrases[1]));
+	return (phrases[0] && strstr(err_text(e), phrases[0])) ||
+	       (phrases[1] && strstr(err_text(e), phrases[1]));
 }
 
 bool refusal_is_not_found(const struct cli *c, const struct err *e)

@@ -2,7 +2,7 @@
  * The reasons for which a daemon refuses a request.
  *
  * Commands never search an error's message. They ask refusal_is(), which reads the response's code
- * (model/wire/error_code.h), and knows the messages of dockerd and of releases that send no codes.
+ * (model/wire/error_code.h), and knows the messages of dockerd.
  */
 #pragma once
 
@@ -25,9 +25,8 @@ enum refusal {
 	REFUSAL_COMPOSE_READER,
 	REFUSAL_LOGS_UNSURE,
 	REFUSAL_WRONG_PASSWORD,
-	/* Only dockerd and earlier releases respond with these. */
+	/* Only dockerd responds with this. */
 	REFUSAL_NO_GOOD_VERSION,
-	REFUSAL_NO_DRY_RUN,
 	/* The Engine API defines these by their messages, which the daemon must keep. */
 	REFUSAL_NO_IMAGE,
 	REFUSAL_NO_USER,

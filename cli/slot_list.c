@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "cli/call.h"
-#include "cli/refusal.h"
 
 static const struct field list_slot_view_fields[] = {
 	FIELD_LIST(struct list_slot_view, 0, list, "list", 0, slot_view)};
@@ -15,16 +14,10 @@ TABLE_DEFINE(list_slot_view, list_slot_view_fields, .transparent = true);
 int slots_get(struct cli *c, const char *service, struct list_slot_view *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
-	int rc;
 
 	path_add(&path, "/slots");
 	path_query(&path, "consistent", "1");
 	if (service)
 		path_query(&path, "service", service);
-	rc = call_get(c, buf_text(&path), &list_slot_view_table, ret, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(e, -ENOSYS,
-			       "this daemon's version cannot move or back up volumes: upgrade all "
-			       "managers first");
-	return rc;
+	return call_get(c, buf_text(&path), &list_slot_view_table, ret, e);
 }

@@ -184,7 +184,7 @@ package_forget() {
 install_release() {
 	version=$(tree_fact "$release" VERSION)
 	host_check
-	downgrade_refuse "$version"
+	upgrade_check "$version"
 	began=$(date +%s)
 	restarted=no
 	previous=
@@ -242,7 +242,7 @@ install_package() {
 	version=$(tree_fact "$release" VERSION)
 	[ -n "$manager" ] || die "this host has no package of Shoal to upgrade; install it with the package manager"
 	host_check
-	downgrade_refuse "$version"
+	upgrade_check "$version"
 	tree=$release
 	tree_check
 	saved=$(mktemp -d /var/tmp/shoal-previous.XXXXXX)

@@ -15,6 +15,10 @@ SETTINGS=/etc/shoal/daemon.json
 UNITS='shoald.socket shoald.service'
 LOCK=/run/shoal-install.lock
 LOCK_WAIT_S=600
+# The previous release, which is the oldest that can run beside this one (model/value/features.h).
+RELEASE_MIN=0.4.0
+RELEASE_MIN_COMMIT=1d3b3e51
+LIST_WAIT_S=30
 START_WAIT_S=300 # the unit itself waits for ever
 
 say() {
@@ -120,15 +124,52 @@ tarball_remove() {
 	rm -f "$OPT/current"
 }
 
-# Fails if a newer version than $1 is installed.
-downgrade_refuse() {
+# Succeeds if the version $1 is older than $2.
+version_is_older() {
+	! printf '%s\n' "$2" "$1" | sort -C -V
+}
+
+# Fails because $1 runs the version $2, and gives both ways to upgrade from there.
+too_old() {
+	die "$1 runs Shoal $2, which is too old for this release; nothing was changed. First upgrade all nodes to" \
+		"$RELEASE_MIN (commit $RELEASE_MIN_COMMIT), which keeps the containers running. Or run systemctl disable $UNITS" \
+		"on all nodes, reboot them, and install this release"
+}
+
+# Fails if the swarm has a manager or a live worker that is too old. $1 is the client; only a manager lists the nodes.
+nodes_check() {
+	nodes=$(env -i timeout "$LIST_WAIT_S" "$1" --host unix:///run/shoal/shoal.sock node ls \
+		--format '{{.EngineVersion}},{{.Status}},{{.ManagerStatus}},{{.Hostname}}' 2>/dev/null) || return 0
+	while IFS=, read -r node_version node_state node_role node_name; do
+		if [ -n "$node_version" ] && [ "$node_state$node_role" != Down ] &&
+			version_is_older "$node_version" "$RELEASE_MIN"; then
+			too_old "node $node_name" "$node_version"
+		fi
+	done <<-NODES
+		$nodes
+	NODES
+}
+
+# Fails if the version $1 cannot replace the installed one. An old daemon that has run since the boot has left rules in
+# the kernel that only $RELEASE_MIN converts.
+upgrade_check() {
+	installed=
 	for daemon in "$OPT/current/bin/shoald" /usr/bin/shoald /usr/local/bin/shoald; do
-		installed=$("$daemon" --version 2>/dev/null) || continue
-		installed=${installed#shoald }
-		printf '%s\n' "$installed" "$1" | sort -C -V ||
-			die "cannot downgrade from $installed to $1: an older version cannot read the data that a newer one has" \
-				"migrated. Install $installed or later; or remove Shoal, and restore /var/lib/shoal from before the upgrade"
+		found=$("$daemon" --version 2>/dev/null) || continue
+		if version_is_older "$installed" "${found#shoald }"; then
+			installed=${found#shoald }
+			client=${daemon%d}
+		fi
 	done
+	[ -n "$installed" ] && [ "$installed" != "$1" ] || return 0
+	! version_is_older "$1" "$installed" ||
+		die "cannot downgrade from $installed to $1: an older version cannot read the data that a newer one has" \
+			"migrated. Install $installed or later; or remove Shoal, and restore /var/lib/shoal from before the upgrade"
+	if version_is_older "$installed" "$RELEASE_MIN"; then
+		! { [ -e /run/shoal ] || daemon_runs; } || too_old "this host" "$installed"
+	elif daemon_runs; then # a request would start a stopped daemon through its socket
+		nodes_check "$client"
+	fi
 }
 
 # Creates the group that owns the API socket, and the settings file.
@@ -181,6 +222,10 @@ daemon_restart() {
 # Succeeds if a daemon uses the default data root.
 daemon_holds_data() {
 	[ -e /var/lib/shoal/engine.lock ] && ! flock --nonblock /var/lib/shoal/engine.lock true
+}
+
+daemon_runs() {
+	daemon_holds_data || { systemd_runs && systemctl --quiet is-active shoald.service; }
 }
 
 # Fails if the host's firewall would close a port that is in use once the unpacked package's daemon runs.

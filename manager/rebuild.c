@@ -15,7 +15,6 @@
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
-#include "model/value/features.h"
 #include "model/value/identity.h"
 
 bool snapshot_is_of_slot(const struct restic_snapshot *snapshot, const struct service *svc,
@@ -259,16 +258,6 @@ static void gap_add(struct swarm_repository *r, const struct restic_snapshots *l
 	}
 }
 
-/* An older manager would write to the repository of a rehearsal, so none may join. */
-static void feature_level_raise(const struct store *s, struct changes *out)
-{
-	const struct cluster *old = store_cluster(s);
-	struct cluster *raised = object_clone(&old->o);
-
-	raised->feature_level = MAX_OF(raised->feature_level, FEATURE_REHEARSAL);
-	changes_update(out, &old->o, &raised->o, old->o.updated);
-}
-
 /* Deletes people's sessions. Some may have been revoked since, and the others can sign in again. */
 static void sessions_delete(const struct store *s, struct changes *out)
 {
@@ -311,8 +300,6 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 	changes_init(&out);
 	changes_update(&out, &old->o, object_clone(&repository->o), old->o.updated);
 	repository->o = (struct object){0};
-	if (repository->repository.rehearsal)
-		feature_level_raise(s, &out);
 	sessions_delete(s, &out);
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); !take_over && (o = store_walk_next(&w));)
 		changes_delete(&out, o);

@@ -217,7 +217,7 @@ static void volumes_outdate(const struct store *s, const struct node *n, int64_t
 	const struct object *old = store_get(s, KIND_NODE_VOLUMES, n->o.id);
 	struct node_volumes *cur;
 
-	if (n->description.feature_level < FEATURE_STICKY_BINDINGS || n->status.state == NODE_DOWN)
+	if (n->status.state == NODE_DOWN)
 		return;
 	cur = old ? object_clone(old) : object_new(KIND_NODE_VOLUMES, n->o.id, now_ns);
 	cur->restored = true;

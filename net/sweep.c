@@ -9,7 +9,6 @@
 #include <dirent.h>
 #include <string.h>
 
-#include "net/balance/chain_upgrade.h"
 #include "net/overlay/lan_device.h"
 #include "net/kernel/link.h"
 #include "net/balance/mesh.h"
@@ -92,8 +91,7 @@ static int sweep_overlay(struct sweeper *s, const char *id, struct net_swept *sw
 	fd = net_overlay_open(s->h, id, e);
 	if (fd == -ENOENT) /* only the mount point exists; creating the overlay repairs it */
 		return 0;
-	rc = fd < 0 ? fd : sweep_links(s, fd, swept, e);
-	return rc < 0 ? rc : chain_upgrade_overlay(s->h, fd, e);
+	return fd < 0 ? fd : sweep_links(s, fd, swept, e);
 }
 
 static int sweep_lan_device(const struct sweeper *s, const char *file, struct err *e)
@@ -158,8 +156,6 @@ int net_sweep(const struct net_host *h, const struct net_known *known, struct ne
 		return rc;
 	/* Rules first, so that they stop accepting traffic for networks that no longer exist. */
 	if (reset_rules(h, known, &step) < 0)
-		keep_first(&first, &step);
-	if (chain_upgrade_host(h, &step) < 0)
 		keep_first(&first, &step);
 	if (sweep_links(&s, h->netns_fd, &swept, &step) < 0)
 		keep_first(&first, &step);

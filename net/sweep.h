@@ -2,7 +2,7 @@
  * Startup cleanup of the kernel's network state.
  *
  * The sweep removes every object that has this daemon's tag but belongs to no known network or
- * endpoint, rebuilds the `inet` nftables table, and renames the chains that release 0.1.0 left. The
+ * endpoint, and rebuilds the `inet` nftables table. The
  * agent runs it once, before it changes any network. With nothing known, it removes everything.
  */
 #pragma once

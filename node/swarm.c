@@ -136,10 +136,7 @@ static int on_expired_peer(const struct stream_peer *peer, void *data, struct er
 int swarm_hub_start(struct swarm *s, struct err *e)
 {
 	struct stream_hub_conf conf = {
-		.features = STREAM_FEATURE_ROLLBACK_MARKS | STREAM_FEATURE_SHARING |
-			    STREAM_FEATURE_DRAINING | STREAM_FEATURE_TRACING | STREAM_FEATURE_USAGE,
-		.excuse = on_expired_peer,
-		.data = s};
+		.features = STREAM_FEATURES, .excuse = on_expired_peer, .data = s};
 	struct tls_identity *identity = NULL;
 	int rc = swarm_state_identity(&s->state, &identity, e);
 

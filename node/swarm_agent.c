@@ -145,6 +145,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	d->disk_full = engine_disk_is_full(s->config.engine);
 	shipped_copies_missing(s->copies, &d->missing_files);
 	tls_describe(s, d);
+	_Static_assert(STREAM_VERSION_MAX == FEATURE_LEVEL, "raise both together");
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;
 	d->tunnels_untested = s->state.tunnels_untested;
@@ -205,7 +206,7 @@ static void agent_on_connected(void *arg, bool connected)
 	s->agent->connected = connected;
 	swarm_call_connected(s, connected);
 	worker_connected(s->worker, connected);
-	/* The welcome message says whether the manager supports registrations. */
+	/* Registrations wait for the welcome message. */
 	engine_registrations_session(s->config.engine, REGISTRATION_SESSION_NONE);
 	if (!connected) /* the next session requests measurements again */
 		measurer_set(s->agent->measurer, &(struct session_measure){0});
@@ -251,9 +252,7 @@ static void on_welcome(void *arg, const struct session_welcome *w)
 	}
 	if (s->state.role == ROLE_WORKER || (s->manager && w->managers.n > 1))
 		swarm_clone_accepted(s);
-	engine_registrations_session(s->config.engine, w->registrations
-							       ? REGISTRATION_SESSION_OPEN
-							       : REGISTRATION_SESSION_TOO_OLD);
+	engine_registrations_session(s->config.engine, REGISTRATION_SESSION_OPEN);
 	swarm_role_reported(s, w->spec.role, w->raft_id);
 	swarm_cert_welcomed(s, w);
 }
@@ -402,13 +401,13 @@ static void on_share_order(void *arg, const struct share_order *o)
 	engine_share_order(((struct swarm *)arg)->config.engine, o);
 }
 
-static int on_share_report(void *arg, const struct share_report *r)
+static void on_share_report(void *arg, const struct share_report *r)
 {
 	struct share_report whole = *r; /* shallow copy */
 	struct swarm *s = arg;
 
 	whole.addr = s->state.advertise_addr;
-	return session_client_share(s->session, &whole);
+	session_client_share(s->session, &whole);
 }
 
 static void on_volume_orders(void *arg, const struct volume_orders *o)

@@ -213,24 +213,17 @@ static void call_open(struct stream *stream, void *data)
 	card_send(stream, &card);
 }
 
-/*
- * Records that the called node refuses to follow this manager. Older releases give no reason, and
- * refuse every generation whose number is not higher than their own.
- */
+/* Records that the called node refuses to follow this manager. */
 static void refusal_note(struct swarm *s, const struct stream_peer *peer,
 			 const struct call_card *card)
 {
-	const struct generation *own = swarm_generation(s), *theirs = &card->generation;
+	const struct generation *theirs = &card->generation;
 	const struct node *n = swarm_node(s, peer->node_id);
 	const char *why = card->refusal;
 	struct err e = ERR_INIT;
 
 	if (card->removed)
 		why = "this manager was removed from the swarm; run `swarm leave --force` here";
-	else if (!why && theirs->number >= own->number &&
-		 generation_compare(own, theirs) != GENERATION_SAME)
-		why = "it belongs to another recovery of this swarm; to keep this one, run `shoal "
-		      "swarm recover --force` here";
 	if (!why || !n)
 		return;
 	(void)err_set(&e, -ESTALE, "node %.64s does not follow this manager: %s",

@@ -309,15 +309,14 @@ static int cert_check(const struct swarm *s, const struct session_cert *c, struc
 	auto_pkey *key = NULL;
 	auto_certs chain = {0};
 	auto_certs roots = {0};
-	const char *trusted = c->roots ? c->roots : s->state.roots; /* older managers send none */
 	const struct cert_info *info;
 
 	if (c->status < 0)
 		return err_set(e, c->status, "%s", c->message ? c->message : "no reason was given");
-	if (!c->cert)
+	if (!c->cert || !c->roots)
 		return err_set(e, -EPROTO, "the manager's response is incomplete");
 	if (certs_read(c->cert, strlen(c->cert), &chain, e) < 0 ||
-	    certs_read(trusted, strlen(trusted), &roots, e) < 0 ||
+	    certs_read(c->roots, strlen(c->roots), &roots, e) < 0 ||
 	    certs_verify(&chain, &roots, world_wall_ns(&s->world), e) < 0 ||
 	    pkey_read(buf_text(&s->cert->new_key), s->cert->new_key.len, &key, e) < 0 ||
 	    cert_match(chain.v[0], key, e) < 0)
@@ -357,8 +356,7 @@ static void cert_set(struct swarm *s, const struct session_cert *c, enum node_ro
 	s->state.key = xstrdup(buf_text(&s->cert->new_key));
 	buf_burn(&s->cert->new_key);
 	str_set(&s->state.cert, c->cert);
-	if (c->roots)
-		str_set(&s->state.roots, c->roots);
+	str_set(&s->state.roots, c->roots);
 	s->state.role = role;
 	s->state.raft_id = role == ROLE_MANAGER ? c->raft_id : 0;
 	if (role == ROLE_MANAGER)

@@ -22,7 +22,6 @@ struct swarm_preflight {
 	/* Results */
 	char *leader;  /* leader of this or a later generation, or NULL */
 	bool quorum;   /* a majority of the managers is running, including another one */
-	bool legacy;   /* a manager of an older release responded */
 	bool removed;  /* this node was removed */
 	bool original; /* another host runs a manager with this node's ID */
 	struct strs running, present; /* see struct revive_self */

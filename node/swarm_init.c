@@ -75,20 +75,15 @@ static struct cluster *cluster_create(const struct swarm_init *r)
 		strs_add(&c->default_pools, pool);
 	c->subnet_size = (uint32_t)r->subnet_size;
 	c->data_port = (uint32_t)r->data_path_port;
-	c->feature_level = 1;
+	c->feature_level = FEATURE_LEVEL_MIN;
 	c->rotates_logs = true;
 	if (r->auto_lock || r->spec.encryption.auto_lock) {
 		c->spec.encryption.auto_lock = true;
 		c->unlock_key = (struct bytes){secret_new(UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
 		random_bytes(c->unlock_key.p, UNLOCK_KEY_LEN);
-		c->feature_level = FEATURE_KEY_ROTATION;
 	}
-	if (publish_default(&c->spec))
-		c->feature_level = FEATURE_PUBLISH_ON;
 	c->encrypted = r->encrypt && *r->encrypt;
 	c->plain_accepted = r->encrypt && !*r->encrypt;
-	if (c->encrypted)
-		c->feature_level = FEATURE_ENCRYPT_ALL;
 	if (c->spec.standby)
 		c->feature_level = FEATURE_DATA_DEFAULTS;
 	return c;

@@ -87,7 +87,6 @@ static void card_record(struct swarm_preflight *p, const struct survey_response 
 	if (order == GENERATION_OLDER || order == GENERATION_RIVAL)
 		return;
 	p->removed = p->removed || a->removed;
-	p->legacy = p->legacy || (!card->manages && card->managers.n);
 	if (card->leader && !p->leader)
 		p->leader = xstrdup(card->leader);
 	if (card->manages || card->managers.n)
@@ -153,8 +152,8 @@ int swarm_preflight_check(const struct swarm_preflight *p, struct err *e)
 			       "this swarm has a quorum and %.64s is its leader: recovering it "
 			       "here would split it. %s",
 			       p->leader, advice);
-	/* An open session implies a leader, even though older releases do not report its name. */
-	if (p->quorum || (swarm_agent_is_connected(p->swarm) && (p->legacy || !p->swarm->manager)))
+	/* A worker's open session implies a leader. */
+	if (p->quorum || (swarm_agent_is_connected(p->swarm) && !p->swarm->manager))
 		return err_set(e, -EBUSY,
 			       "a majority of this swarm's managers is running and can elect a "
 			       "leader: recovering it here would split it. %s",

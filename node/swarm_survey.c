@@ -44,7 +44,6 @@ static void survey_end(struct surveying *v)
 	free(v);
 }
 
-/* Older releases read a query as a card of generation 0 without managers, and ignore it. */
 static void query_open(struct stream *stream, void *data)
 {
 	const struct query *q = data;

@@ -161,10 +161,7 @@ int swarm_yield(struct swarm *s, const struct call_card *card, struct err *e)
 	const struct generation *theirs = &card->generation;
 
 	if (!generation_ancestor(theirs, swarm_generation(s)))
-		return refuse(s, theirs,
-			      "it cannot compare their states; upgrade the recovered manager if it "
-			      "runs an older release",
-			      e);
+		return refuse(s, theirs, "it cannot compare their states", e);
 	if (swarm_rival_is_behind(s, theirs))
 		return refuse_newer(s, theirs, e);
 	if (is_from_copy(s, theirs))

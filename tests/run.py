@@ -14,7 +14,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import textwrap
 from pathlib import Path
 
 from runner import history, parts, programs, reaper, rotation
@@ -53,11 +52,10 @@ def arguments(argv):
     for name, part in parts.PARTS.items():
         tier = next((tier for tier, names in parts.TIERS.items() if name in names), "")
         listed.append(f"  {'  ' * (':' in name) + name:16} {tier:6} {part.__doc__}")
-    old = ", ".join(f"{name}={'+'.join(others)}" for name, others in parts.OLD_NAMES.items())
     parser = argparse.ArgumentParser(
         prog="deploy/test", formatter_class=argparse.RawDescriptionHelpFormatter, description=USAGE,
         epilog="parts and their variants, with the smallest tier that has them; the others run only when named:\n"
-               + "\n".join(listed) + "\n\n" + textwrap.fill(f"Earlier names are accepted too: {old}.", 110))
+               + "\n".join(listed))
     parser.add_argument("words", nargs="*", metavar="[quick|slow|full] PART", help=argparse.SUPPRESS)
     parser.add_argument("--resume", action="store_true",
                         help="run only the files that have not yet passed on this tree; without a tier or a part, "
@@ -84,7 +82,7 @@ def arguments(argv):
     args = parser.parse_intermixed_args(argv)
     words = list(args.words) or ["full" if args.resume or args.last_pass else "quick"]
     args.tier = words.pop(0) if words[0] in parts.TIERS else "full"
-    names = {name for word in words for name in parts.OLD_NAMES.get(word, (word,))}
+    names = set(words)
     if tiers := names & set(parts.TIERS):
         parser.error(f"{tiers.pop()} is a tier; name only one, before the parts")
     if unknown := names - set(parts.PARTS):

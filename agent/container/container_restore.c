@@ -66,8 +66,6 @@ static int restore_find_shim(struct restore *r, struct err *e)
 	if (r->state.phase == SHIM_CREATED) {
 		rc = shim_abort(&r->client, CONNECT_MS, e);
 		r->found = FOUND_CREATED;
-		if (rc == -ENOSYS) /* an older shim cannot abort */
-			rc = shim_kill(&r->client, SIGKILL, true, CONNECT_MS, e);
 		if (rc != -EALREADY) {
 			(void)shim_await_exit(r->dir, CONNECT_MS);
 			return rc;

@@ -20,7 +20,7 @@ struct engine_backend {
 	char task[ID_CLUSTER_LEN + 1];
 	struct net_ip ip; /* IPv4; it and `port` never change */
 	uint16_t port;
-	bool has_protocol; /* otherwise the route's applies; older managers send none */
+	bool has_protocol; /* otherwise the route's applies */
 	enum route_protocol protocol;
 	bool serving; /* otherwise it must get no new request, not even of a sticky session */
 	bool backup;  /* use it only if the others fail; see shoal.balance.local */

@@ -14,11 +14,7 @@ typedef void engine_registrations_request(void *arg, const struct registration_r
 void engine_registrations_attach(struct engine *engine, engine_registrations_request *send,
 				 void *arg);
 
-enum registration_session {
-	REGISTRATION_SESSION_NONE,
-	REGISTRATION_SESSION_TOO_OLD,
-	REGISTRATION_SESSION_OPEN
-};
+enum registration_session { REGISTRATION_SESSION_NONE, REGISTRATION_SESSION_OPEN };
 void engine_registrations_session(struct engine *engine, enum registration_session state);
 void engine_registrations_update(struct engine *engine, const struct registration_list *list);
 

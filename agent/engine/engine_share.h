@@ -14,10 +14,8 @@ struct engine_share_link {
 	const char *node; /* this node's ID */
 	bool off;         /* neither download nor seed images, except for shipped files */
 	void *arg;
-	/*
-	 * Adds this node's address to `r` and sends it. Returns -ENOTSUP if the manager is too old.
-	 */
-	int (*report)(void *arg, const struct share_report *r);
+	/* Adds this node's address to `r` and sends it. */
+	void (*report)(void *arg, const struct share_report *r);
 	/* Reports whether other nodes are expected to connect. True is repeated while they are. */
 	void (*expected)(void *arg, bool expected);
 };

@@ -94,8 +94,6 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 			if (m->addr && m->node)
 				table_copy(&session_manager_table, LIST_ADD(&c->managers), m);
 	}
-	c->may_withdraw = w.withdraws;
-	c->reports_failures = w.reports_failures;
 	if (c->state == CLIENT_CONNECTING)
 		session_established(c);
 	c->config.ops->welcome(c->config.arg, &w);
@@ -304,7 +302,7 @@ static void left_soon(struct session_client *c)
 void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg)
 {
 	c->departure = DEPARTURE_WITHDRAWING; /* a later session reports it too */
-	if (c->state != CLIENT_OPEN || !c->may_withdraw) {
+	if (c->state != CLIENT_OPEN) {
 		done(arg);
 		return;
 	}
@@ -470,7 +468,7 @@ static void open_send(struct session_client *c, enum session_frame type)
 	struct session_open open = {0};
 
 	c->config.ops->describe(c->config.arg, &open);
-	open.seeks = open.patient = true;
+	open.seeks = open.patient = true; /* for release 0.4.0 */
 	open.version_stored = !c->assigned_version;
 	if (c->assigned_version)
 		open.assigned_version = c->assigned_version;
@@ -606,7 +604,7 @@ void session_client_usage(struct session_client *c, const struct usage_report *r
 {
 	const struct stream *s = c->state == CLIENT_OPEN ? stream_of(c) : NULL;
 
-	if (s && stream_peer(s)->features & STREAM_FEATURE_USAGE && stream_writable(s))
+	if (s && stream_writable(s))
 		session_message_send(c, SESSION_USAGE, &usage_report_table, r);
 }
 
@@ -616,16 +614,10 @@ void session_client_registrations(struct session_client *c, const struct registr
 		session_message_send(c, SESSION_REGISTRATIONS, &registration_requests_table, w);
 }
 
-int session_client_share(struct session_client *c, const struct share_report *r)
+void session_client_share(struct session_client *c, const struct share_report *r)
 {
-	const struct stream *s = c->state == CLIENT_OPEN ? stream_of(c) : NULL;
-
-	if (!s)
-		return 0;
-	if (!(stream_peer(s)->features & STREAM_FEATURE_SHARING))
-		return -ENOTSUP;
-	session_message_send(c, SESSION_SHARE, &share_report_table, r);
-	return 0;
+	if (c->state == CLIENT_OPEN && stream_of(c))
+		session_message_send(c, SESSION_SHARE, &share_report_table, r);
 }
 
 void session_client_volumes(struct session_client *c, const struct volume_results *r)
@@ -640,8 +632,6 @@ int session_client_trace(struct session_client *c, const struct trace_note *n)
 
 	if (!s)
 		return -ENOTCONN;
-	if (!(stream_peer(s)->features & STREAM_FEATURE_TRACING))
-		return -ENOTSUP;
 	if (stream_writable(s)) /* other nodes' traces must not fill the queue */
 		session_message_send(c, SESSION_TRACE, &trace_note_table, n);
 	return 0;

@@ -95,7 +95,7 @@ void session_client_certify(struct session_client *c, const struct session_cert_
 /*
  * Withdraws this node's tasks from all load balancers for the lifetime of the client. Calls `done`
  * after the withdrawal and the drain time, or after LIMIT_WITHDRAW_MS without a response. Calls it
- * synchronously if there is no session or the manager is too old.
+ * synchronously if there is no session.
  */
 void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg);
 /*
@@ -120,9 +120,9 @@ void session_client_volumes_unused(struct session_client *c, const struct strs *
 				   void (*done)(void *arg, const struct strs *unused,
 						const struct err *e),
 				   void *arg);
-/* Sends a report, or drops it without a session. Returns -ENOTSUP if the manager is too old. */
-int session_client_share(struct session_client *c, const struct share_report *r);
-/* Sends a note. Returns -ENOTCONN without a session, or -ENOTSUP if the manager is too old. */
+/* Sends a report, or drops it without a session. */
+void session_client_share(struct session_client *c, const struct share_report *r);
+/* Sends a note. Returns -ENOTCONN without a session. */
 int session_client_trace(struct session_client *c, const struct trace_note *n);
 /* Reports the peer table version that the kernel has. 0 means it is lost, and requests it again. */
 void session_client_applied(struct session_client *c, const char *network, uint64_t version);

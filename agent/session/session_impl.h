@@ -52,8 +52,6 @@ struct session_client {
 	uint64_t query_id;            /* of the first one's outstanding message */
 	uv_timer_t query_timer;
 	unsigned handles;
-	bool reports_failures; /* the manager reports batches that fail; see struct session_open */
-	bool may_withdraw;     /* the manager supports withdrawal */
 	enum departure departure;
 	void (*left)(void *arg); /* set while waiting for one of these steps */
 	void *left_arg;

@@ -36,7 +36,7 @@ static bool is_transient(enum task_state state)
 /* Returns when the status is due to be sent or resent. */
 static uint64_t pending_due_ms(const struct session_client *c, const struct pending *p)
 {
-	if (p->sequence && c->reports_failures && !p->failed) /* a response is still to come */
+	if (p->sequence && !p->failed) /* a response is still to come */
 		return p->sent_ms + (uint64_t)BEATS_LOST * c->heartbeat_ms + RETRY_MAX_MS;
 	if (p->sequence)
 		return p->sent_ms + c->retry_ms;

@@ -38,7 +38,7 @@ static void originals_done(struct job *j)
 					    .seeker = o->order.seeker};
 
 	if (o->found.n)
-		(void)share_report(o->share, &report);
+		share_report(o->share, &report);
 	table_done(&share_order_table, &o->order);
 	strs_done(&o->found);
 	free(o);

@@ -106,12 +106,11 @@ static void pending_pull_report(struct pending *w)
 	struct share *h = w->share;
 
 	if (!table_equal(&share_name_table, &w->reported, &w->report.name)) {
-		(void)share_report(h, &(struct share_report){.name = w->reported});
+		share_report(h, &(struct share_report){.name = w->reported});
 		str_set(&w->reported.digest, w->report.name.digest);
 	}
 	w->report_due = false;
-	if (share_report(h, &w->report) == -ENOTSUP)
-		w->report.at_registry = true;
+	share_report(h, &w->report);
 }
 
 void pending_pulls_report(struct share *h, bool all)

@@ -48,9 +48,10 @@ static void query_send(uv_timer_t *timer)
 {
 	struct share_query *q = timer->data;
 
-	if (q->share->engine->closing || clock_mono_ms() >= q->until_ms ||
-	    share_report(q->share, &q->request) == -ENOTSUP)
+	if (q->share->engine->closing || clock_mono_ms() >= q->until_ms)
 		engine_share_cancel(q);
+	else
+		share_report(q->share, &q->request);
 }
 
 static struct share_query *query_start(struct share *h, enum share_state state, const char *task,

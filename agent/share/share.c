@@ -44,9 +44,10 @@ int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, str
 	return 0;
 }
 
-int share_report(struct share *h, const struct share_report *r)
+void share_report(struct share *h, const struct share_report *r)
 {
-	return h->link.hub ? h->link.report(h->link.arg, r) : 0;
+	if (h->link.hub)
+		h->link.report(h->link.arg, r);
 }
 
 /* ---- On the event loop ---- */
@@ -111,7 +112,7 @@ static void lookup_report(struct lookup *l)
 	auto_share_lock *h = share_lock(l->share);
 
 	if (!pending_pulls_ordered(h, &again))
-		(void)share_report(h, &l->report);
+		share_report(h, &l->report);
 }
 
 static void lookup_done(struct job *j)
@@ -155,7 +156,7 @@ static void transfer_ordered(struct share *share, const struct share_order *o)
 	if (!h->link.hub || !order_is_whole(o))
 		return;
 	if (!share_transfers(h, o->name.ref)) {
-		(void)share_report(h, &(struct share_report){.name = o->name});
+		share_report(h, &(struct share_report){.name = o->name});
 	} else if (o->kind == SHARE_LOOKUP) {
 		if (!pending_pulls_ordered(h, o))
 			share_lookup(h, &o->name);

@@ -63,7 +63,7 @@ void share_wake(struct share *h);
 /* Waits briefly for `cond`. The caller holds the lock. Returns 0 or -ECANCELED. */
 int share_wait(struct share *h, pthread_cond_t *cond, struct cancel *cancel, struct err *e);
 /* Sends a report to the leader, or drops it while detached. Call it on the event loop. */
-int share_report(struct share *h, const struct share_report *r);
+void share_report(struct share *h, const struct share_report *r);
 
 /* Returns whether this node downloads and sends `ref`. Shipped files have no other source. */
 static inline bool share_transfers(const struct share *h, const char *ref)

@@ -20,7 +20,7 @@ struct survey_reply {
 
 static void reply_send(struct survey_reply *s)
 {
-	(void)share_report(s->share, &s->report);
+	share_report(s->share, &s->report);
 	LL_DELETE(s->share->replies, s);
 	table_done(&share_report_table, &s->report);
 	image_ref_done(&s->ref);

@@ -146,8 +146,7 @@ void worker_orphans_add(struct worker *w)
 
 /*
  * An orphan or a task without a known position may be one that a lagging manager does not have yet.
- * Managers of earlier releases do not confirm that they are up to date, so they get some time to
- * catch up.
+ * A manager that has not confirmed that it is up to date gets some time to catch up.
  */
 void worker_orphans_check(struct worker *w)
 {

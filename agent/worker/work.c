@@ -225,7 +225,7 @@ static struct task_exit exit_of(const struct work *work, const struct runner_sta
 static void finish_report(struct work *work, const struct task_exit *x)
 {
 	auto_free char *err = x->exit_code || x->err ? work_exit_text(x) : NULL;
-	enum exit_cause cause = exit_cause_of(x);
+	enum exit_cause cause = (enum exit_cause)x->cause;
 
 	/* A shutdown's stop is clean, but a job that it interrupts has not done its work. */
 	if (cause == EXIT_CAUSE_HOST_SHUTDOWN && !work->record.task.iteration)

@@ -4,7 +4,7 @@
  * With a manager, each exit leaves a finished task with its container. A local restart continues
  * the same task, so the task keeps that history itself: the exited container stays under a kept ID
  * (task_kept_id()), and the failure is listed in the task's status. The status also has the
- * failures in its error text, which is all that Docker's clients and older managers show.
+ * failures in its error text, which is all that Docker's clients show.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -13,7 +13,6 @@
 #include "base/str.h"
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
-#include "model/swarm/status_codes.h"
 
 #define ERROR_TEXT_MAX (16u << 10)
 
@@ -114,7 +113,7 @@ bool work_history_recover(struct work *work)
 
 char *work_exit_text(const struct task_exit *x)
 {
-	enum exit_cause cause = exit_cause_of(x);
+	enum exit_cause cause = (enum exit_cause)x->cause;
 
 	if (cause == EXIT_CAUSE_HOST_SHUTDOWN || cause == EXIT_CAUSE_HOST_CRASH)
 		return xasprintf("%s (exit status %" PRId64 ")", x->err, x->exit_code);

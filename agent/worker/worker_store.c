@@ -14,6 +14,7 @@
 #include "agent/worker/worker_impl.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "model/swarm/object_migrate.h"
 
 #define RECORD_MAX (4u << 20)
 
@@ -41,6 +42,9 @@ static void row_load(struct worker *w, struct db_stmt *st)
 		free(work);
 		return;
 	}
+	task_status_migrate(&work->record.task.status);
+	if (work->record.exit)
+		task_exit_migrate(work->record.exit);
 	work->worker = w;
 	memcpy(work->id, id, strlen(id) + 1);
 	HASH_ADD_STR(w->works, id, work);

@@ -27,7 +27,7 @@ static void last_use_reported(void *arg, int status, const struct control_answer
 	struct last_use *u = arg;
 
 	u->call = NULL;
-	if (status < 0 && status != -ENOSYS) /* an older leader will not accept it later either */
+	if (status < 0)
 		STRS_EACH (id, &u->sent)
 			strmap_set(&u->pending, id, "");
 	strs_done(&u->sent);

@@ -7,7 +7,6 @@
  */
 #include "api/access/oidc_set.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -21,13 +20,11 @@
 #include "manager/manager_oidc.h"
 #include "model/oidc/provider.h"
 #include "model/oidc/review.h"
-#include "model/value/features.h"
 
 struct rule_write {
 	struct api_req *r;
 	struct oidc_rule_spec request;
 	struct oidc_probe probe;
-	char kept_id[ID_CLUSTER_LEN + 1]; /* of a rule that an older leader should keep, or "" */
 };
 
 static void rule_write_free(void *state)
@@ -86,7 +83,7 @@ static uint32_t settings_cleared(const struct buf *body)
 	return cleared;
 }
 
-static int rule_read(struct api_req *r, const struct store *s, struct oidc_rule_spec *ret)
+static int rule_read(struct api_req *r, struct oidc_rule_spec *ret)
 {
 	int rc = tokens_body_read(r, &oidc_rule_spec_table, ret);
 
@@ -99,8 +96,7 @@ static int rule_read(struct api_req *r, const struct store *s, struct oidc_rule_
 	str_set(&ret->token.name, r->vars[0]);
 	if (oidc_rule_is_for_people(ret))
 		ret->cleared = settings_cleared(r->body);
-	/* An older leader does not know the request. */
-	return control_feature_check(s, FEATURE_OIDC, "an OIDC rule", &r->err);
+	return 0;
 }
 
 /* The write */
@@ -129,58 +125,15 @@ static void rule_write_ended(void *arg, int status, const struct control_answer 
 		strs_add(warnings, text);
 	STRS_EACH (text, &answer->warnings)
 		strs_add(warnings, text);
-	if (*w->kept_id && !str_same(w->kept_id, answer->id))
-		strs_add(warnings,
-			 "the leader runs an older version of Shoal, which has revoked the "
-			 "rule's tokens; its people must sign in again");
 	shown = *answer; /* shallow copy */
 	shown.warnings = *warnings;
 	api_reply_table(w->r, 200, &control_answer_table, &shown);
 }
 
-/* Returns whether the request clears a setting that has a value. */
-static bool request_removes_setting(const struct store *s, const struct oidc_rule_spec *request)
-{
-	struct oidc_rule_spec with = oidc_request_complete(s, request), without = *request;
-
-	without.cleared = 0;
-	without = oidc_request_complete(s, &without);
-	return !table_equal(&oidc_rule_spec_table, &with, &without);
-}
-
-/*
- * Returns the request for a leader that may be older. It would erase the settings that are left
- * out, and replace a rule that differs in any way from the one that it has stored, even in the
- * field `cleared`, which it does not know.
- */
-static struct oidc_rule_spec rule_for_older_leader(struct rule_write *w, const struct store *s)
-{
-	struct oidc_rule_spec spec = oidc_request_complete(s, &w->request);
-	const struct oidc_rule *old = rule_find_same(s, &spec);
-
-	if (old) {
-		const struct oidc_provider_spec before = oidc_provider_of_rule(&old->spec);
-		const struct oidc_provider_spec after = oidc_provider_of_rule(&spec);
-
-		(void)snprintf(w->kept_id, sizeof w->kept_id, "%s", old->o.id);
-		if (table_equal(&oidc_provider_spec_table, &before, &after))
-			return old->spec;
-	}
-	if (request_removes_setting(s, &w->request))
-		spec.cleared = w->request.cleared;
-	return spec;
-}
-
 static void rule_write_send(struct rule_write *w, struct manager *m)
 {
-	const struct store *s = manager_store(m);
-	struct oidc_rule_spec spec = w->request; /* shallow copy */
-	const struct control_request request = {.op = CONTROL_OIDC_SET, .oidc = &spec};
-	struct err mixed = ERR_INIT;
+	const struct control_request request = {.op = CONTROL_OIDC_SET, .oidc = &w->request};
 
-	if (oidc_rule_is_for_people(&spec) &&
-	    control_feature_check(s, FEATURE_OIDC_PROVIDERS, "a provider", &mixed) < 0)
-		spec = rule_for_older_leader(w, s);
 	api_pending_set(w->r, api_control_send(w->r, m, &request, rule_write_ended, w));
 }
 
@@ -218,7 +171,7 @@ static void rule_write_start(struct api_req *r, struct manager *m)
 
 	w->r = r;
 	api_req_own(r, w, rule_write_gone, rule_write_free);
-	if (rule_read(r, s, &w->request) < 0) {
+	if (rule_read(r, &w->request) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}

@@ -174,25 +174,19 @@ static int listing_more(void *state, struct buf *out)
 
 /* Responding */
 
-/* Resolves the filter's hostnames. Returns whether a manager is too old to keep an audit log. */
-static bool nodes_examine(struct listing *l, const struct store *store)
+/* Resolves the filter's hostnames. */
+static void nodes_resolve(struct listing *l, const struct store *store)
 {
-	bool any_old = false;
 	const struct node *n;
 	struct store_walk w;
 
-	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));) {
+	for (store_walk_kind(&w, store, KIND_NODE); (n = store_walk_next(&w));)
 		if (filters_has(&l->filters, "node") &&
 		    filters_match(&l->filters, "node", str_or_empty(n->description.hostname)))
 			strs_add(&l->nodes, n->o.id);
-		/* A node that has not reported yet has no hostname. */
-		any_old |= n->spec.role == ROLE_MANAGER && n->description.hostname &&
-			   n->description.feature_level < FEATURE_ACCESS;
-	}
-	return any_old;
 }
 
-static const char *listing_warning(struct api_audit *a, bool any_old)
+static const char *listing_warning(struct api_audit *a)
 {
 	if (!a->manager)
 		return a->config.node(a->config.arg) ? "this node is not a running manager, so "
@@ -201,9 +195,7 @@ static const char *listing_warning(struct api_audit *a, bool any_old)
 	if (manager_readable(a->manager, NULL) < 0)
 		return "this manager has no contact with a leader, so recent records of other "
 		       "managers may be missing";
-	return any_old ? "some managers run a version without an audit log, so requests to them "
-			 "may be missing: upgrade all managers"
-		       : NULL;
+	return NULL;
 }
 
 static void listing_start(struct listing *l)
@@ -211,10 +203,12 @@ static void listing_start(struct listing *l)
 	struct api_req *r = l->r;
 	struct api_audit *a = r->ctx;
 	const struct store *store = a->manager ? manager_store(a->manager) : NULL;
-	const char *warning = listing_warning(a, store && nodes_examine(l, store));
+	const char *warning = listing_warning(a);
 	struct err skipped = ERR_INIT;
 	auto_free char *both = NULL;
 
+	if (store)
+		nodes_resolve(l, store);
 	person_filter_init(&l->person, r, store, &l->filters, "person");
 	audit_counts_record(a);
 	l->merge = audit_merge_open(store, a->journals, &skipped);

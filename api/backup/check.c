@@ -79,8 +79,7 @@ static void check_ended(void *arg, struct swarm_repository *result, const struct
 			      "`shoal status` names the slots that need `shoal backup run`",
 			      missing.n, missing.v[0]);
 	/* A lock says nothing about the repository's health. */
-	if (e->code == -EBUSY ||
-	    control_feature_check(manager_store(m), FEATURE_BACKUP_CHECKS, "", NULL) < 0)
+	if (e->code == -EBUSY)
 		check_reply(r);
 	else /* the result is stored even if the client leaves now */
 		(void)manager_control(m,

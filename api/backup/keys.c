@@ -278,9 +278,7 @@ static void password_ready(struct api_req *r, struct manager *m)
 	if (!b)
 		return;
 	table_copy(&swarm_repository_table, &b->stored, store_repository(manager_store(m)));
-	if (passwords_read(b, &r->err) < 0 ||
-	    control_feature_check(manager_store(m), FEATURE_BACKUP_KEYS, CONTROL_PASSWORD_FEATURE,
-				  &r->err) < 0)
+	if (passwords_read(b, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		backup_work(b, passwords_derive, passwords_derived);

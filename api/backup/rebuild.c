@@ -127,7 +127,7 @@ static void report_reply(struct backup_request *b)
 	api_reply_table(b->r, 200, &rebuild_report_table, &b->report);
 }
 
-/* Reports the restored state only on request, because an older client would then read `swarm`. */
+/* Reports the restored state only on request, as the API documents. */
 static void restored_state_describe(struct backup_request *b, const char *id)
 {
 	if (!query_bool(b->r->query, "restoredState", false))

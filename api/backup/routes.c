@@ -23,15 +23,13 @@
 static void enable_ready(struct api_req *r, struct manager *m)
 {
 	const struct store *s = manager_store(m);
-	struct backup_request *b;
+	struct backup_request *b = backup_request_new(r, NULL);
 
-	if (control_feature_check(s, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, &r->err) < 0) {
-		api_reply_error(r, &r->err);
-	} else if ((b = backup_request_new(r, NULL))) {
-		if (store_repository(s))
-			table_copy(&swarm_repository_table, &b->stored, store_repository(s));
-		backup_access_open(b, !query_bool(r->query, "noCreate", false), backup_keys_enable);
-	}
+	if (!b)
+		return;
+	if (store_repository(s))
+		table_copy(&swarm_repository_table, &b->stored, store_repository(s));
+	backup_access_open(b, !query_bool(r->query, "noCreate", false), backup_keys_enable);
 }
 
 static void repository_inspect_ready(struct api_req *r, struct manager *m)
@@ -140,11 +138,9 @@ static bool snapshot_is_older(const struct backup_request *b, const struct wante
 	return b->unreadable.code || !snapshot_is_wanted(chosen, w);
 }
 
-/* Sends the request. An older leader refuses a token's request with a member that it lacks. */
 static void restore_request(struct api_req *r, struct manager *m,
 			    const struct restic_snapshot *chosen, bool older)
 {
-	bool current = control_feature_check(manager_store(m), FEATURE_RESTORE_FROM, "", NULL) == 0;
 	struct restic_snapshot *s =
 		table_dup(&restic_snapshot_table, chosen); /* `b` is freed first */
 	struct restore_source source = {.swarm = s->swarm,
@@ -157,15 +153,14 @@ static void restore_request(struct api_req *r, struct manager *m,
 
 	api_slot_request(
 		r, m,
-		(struct control_request){
-			.op = CONTROL_SLOT_RESTORE,
-			.target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
-			.snapshot = s->id,
-			.taken = s->time,
-			.force = older,
-			.sequence = current || !access_is_scoped(r->token) ? s->sequence : 0,
-			.source = current || foreign ? &source : NULL,
-			.foreign = foreign});
+		(struct control_request){.op = CONTROL_SLOT_RESTORE,
+					 .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
+					 .snapshot = s->id,
+					 .taken = s->time,
+					 .force = older,
+					 .sequence = s->sequence,
+					 .source = &source,
+					 .foreign = foreign});
 	table_free(&restic_snapshot_table, s);
 }
 
@@ -274,9 +269,7 @@ static void slot_verify_ready(struct api_req *r, struct manager *m)
 	const struct object *o;
 	uint64_t slot;
 
-	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 || api_slot_arg(r, &slot) < 0 ||
-	    control_feature_check(manager_store(m), FEATURE_VERIFICATION,
-				  CONTROL_VERIFICATION_FEATURE, &r->err) < 0) {
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 || api_slot_arg(r, &slot) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}

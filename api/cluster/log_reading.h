@@ -14,8 +14,6 @@ struct reading {
 	struct service_logs *logs;
 	struct log_out out;
 	bool details, warned;
-	int64_t until_ns; /* these two filter the access log */
-	bool hide_ui;
 };
 
 /* Whose logs a request wants. The strings are borrowed. */

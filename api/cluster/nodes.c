@@ -159,16 +159,6 @@ static void node_update_send(struct api_req *r, enum drain_order order)
 	table_done(&node_spec_table, &spec);
 }
 
-/* The feature level is checked here too, because an older leader would ignore the order. */
-static void node_drain_ready(struct api_req *r, struct manager *m)
-{
-	if (control_feature_check(manager_store(m), FEATURE_SAFE_UPDATES, CONTROL_DRAIN_FEATURE,
-				  &r->err) < 0)
-		api_reply_error(r, &r->err);
-	else
-		node_update_send(r, DRAIN_ORDER_START_FIRST);
-}
-
 static void node_update(struct api_req *r)
 {
 	const char *order = http_req_arg(r->http, "drainOrder");
@@ -176,7 +166,7 @@ static void node_update(struct api_req *r)
 	if (!order || strcmp(order, "service") == 0) {
 		node_update_send(r, order ? DRAIN_ORDER_SERVICE : DRAIN_ORDER_UNCHANGED);
 	} else if (strcmp(order, "start-first") == 0) {
-		api_manager_read(r, node_drain_ready);
+		node_update_send(r, DRAIN_ORDER_START_FIRST);
 	} else {
 		(void)err_set(&r->err, -EINVAL,
 			      "invalid drainOrder \"%.50s\": use start-first or service", order);

@@ -115,9 +115,6 @@ static void webhook_set_ready(struct api_req *r, struct manager *m)
 	if (rc < 0)
 		api_reply_fail(r, -EINVAL,
 			       "invalid JSON: the body must have the strings URL and Key");
-	else if (control_feature_check(manager_store(m), FEATURE_WEBHOOK, WEBHOOK_FEATURE,
-				       &r->err) < 0)
-		api_reply_error(r, &r->err);
 	else
 		api_control(r, &(struct control_request){.op = CONTROL_WEBHOOK_SET, .webhook = &w},
 			    204, NULL);

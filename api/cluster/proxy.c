@@ -161,12 +161,7 @@ static void patch_submit(struct api_req *r, const struct store *s, const struct 
 						.version = stored ? stored->o.version.index : 0};
 
 	settings_patch(&settings, patch);
-	if (control_feature_check(s, FEATURE_PROXY, PROXY_FEATURE, &r->err) < 0 ||
-	    (!proxy_front_is_default(&settings.front) &&
-	     control_feature_check(s, FEATURE_PROXY_FRONT, PROXY_FRONT_FEATURE, &r->err) < 0))
-		api_reply_error(r, &r->err);
-	else
-		api_control(r, &request, 204, NULL);
+	api_control(r, &request, 204, NULL);
 }
 
 static void proxy_update_ready(struct api_req *r, struct manager *m)

@@ -27,12 +27,10 @@ static bool node_write(void *state, const struct store *s, const struct object *
 	const char *name = proxy_phase_names[PROXY_STARTING];
 	auto_free char *blocked = NULL;
 
-	if (!proxy_node_matches(s, n))
+	if (!proxy_node_selected(s, n))
 		return false;
 	if (n->status.state == NODE_DOWN) {
 		name = "down";
-	} else if (!proxy_node_selected(s, n)) {
-		name = "unsupported";
 	} else if (status && status->settings_version >= store_proxy(s)->o.version.index) {
 		name = proxy_phase_names[MIN_OF((unsigned)status->state, (unsigned)PROXY_FAILING)];
 		/* The error may name the services of any stack. */

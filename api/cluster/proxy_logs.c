@@ -59,9 +59,6 @@ static void request_add(struct reading *f, const struct service_log_entry *entry
 	if (access_is_scoped(f->token) && !removed &&
 	    !(service && !service->pending_delete && access_sees(f->token, s, &service->o)))
 		return;
-	if ((f->until_ns && x->time > f->until_ns) ||
-	    (f->hide_ui && str_same(x->service, ROUTE_UI)))
-		return; /* from a node of an earlier release */
 	time_format_fixed(entry->time_ns, when);
 	(void)buf_addf(b, "{\"Time\":\"%s\"", when);
 	member_add(b, "Client", x->client);
@@ -175,8 +172,6 @@ void proxy_logs_ready(struct api_req *r, struct manager *m)
 	options.until_ns = range.until_ns;
 	options.hide_ui = query_bool(r->query, "hide-ui", false);
 	f = reading_new(r, m, true);
-	f->until_ns = options.until_ns;
-	f->hide_ui = options.hide_ui;
 	f->logs = proxy_logs(m, service ? service->id : NULL, &options, &ops, f);
 	reading_reply(r, f, JSON_STREAM_NDJSON);
 	if (settings->front.access_log == ACCESS_LOG_OFF)

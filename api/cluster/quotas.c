@@ -85,15 +85,14 @@ static void quota_set_ready(struct api_req *r, struct manager *m)
 
 	if (api_req_read(r, &quota_spec_table, &spec, &r->err) < 0 || quota_members_check(r) < 0 ||
 	    (http_query_get(r->query, "version") &&
-	     api_version_arg(r, &request.version, &r->err) < 0) ||
-	    control_feature_check(manager_store(m), FEATURE_QUOTAS, QUOTA_FEATURE, &r->err) < 0)
+	     api_version_arg(r, &request.version, &r->err) < 0))
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, quota_answer_write);
 	table_done(&quota_spec_table, &spec);
 }
 
-/* Older clients expect the status 204, so the warnings are sent only on request. */
+/* The documented status is 204, so the warnings are sent only on request. */
 static void quota_remove(struct api_req *r)
 {
 	bool warns = query_bool(r->query, "warnings", false);

@@ -306,11 +306,7 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	if (rollback_arg(r, ret) < 0 || registry_arg(r, ret) < 0 || check_arg(r, &ret->check) < 0 ||
 	    api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;
-	if (ret->to_version) /* an older leader would only report that the spec is missing */
-		return m ? control_feature_check(manager_store(m), FEATURE_HISTORY,
-						 "a rollback to a numbered version", &r->err)
-			 : 0;
-	if (ret->rollback)
+	if (ret->to_version || ret->rollback)
 		return 0;
 	ret->service = spec;
 	if (spec_read(r, spec) < 0)
@@ -383,7 +379,6 @@ int api_slot_arg(struct api_req *r, uint64_t *ret)
 	return 0;
 }
 
-/* The feature level is checked here too, because an older leader does not know the request. */
 static void bind_ready(struct api_req *r, struct manager *m)
 {
 	struct control_request request = {.op = CONTROL_SERVICE_BIND,
@@ -393,9 +388,7 @@ static void bind_ready(struct api_req *r, struct manager *m)
 	const struct object *o;
 
 	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
-	    api_slot_arg(r, &request.slot) < 0 ||
-	    control_feature_check(manager_store(m), FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE,
-				  &r->err) < 0)
+	    api_slot_arg(r, &request.slot) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, updated_write);
@@ -413,9 +406,6 @@ static void service_run(struct api_req *r, struct manager *m, bool attached)
 	if (rc == 0 && r->body->len)
 		rc = api_req_read(r, &one_off_request_table, &run, &r->err);
 	run.attached = attached;
-	if (rc == 0)
-		rc = control_feature_check(manager_store(m), FEATURE_ONE_OFF, ONE_OFF_FEATURE,
-					   &r->err);
 	if (rc == 0 && str_is_set(auth)) {
 		run.registry_auth.n = strlen(auth);
 		run.registry_auth.p = secret_copy(auth, run.registry_auth.n);
@@ -445,10 +435,7 @@ static void promote_ready(struct api_req *r, struct manager *m)
 	const struct object *o;
 
 	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
-	    (http_req_arg(r->http, "version") &&
-	     api_version_arg(r, &request.version, &r->err) < 0) ||
-	    control_feature_check(manager_store(m), FEATURE_DEPLOYMENTS, "promoting canaries",
-				  &r->err) < 0)
+	    (http_req_arg(r->http, "version") && api_version_arg(r, &request.version, &r->err) < 0))
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, updated_write);

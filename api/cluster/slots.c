@@ -28,7 +28,6 @@ static void dry_run_reply(struct api_req *r, struct manager *m, struct control_r
 	table_done(&control_answer_table, &answer);
 }
 
-/* The feature level is checked here too, because an older leader does not know the request. */
 void api_slot_request(struct api_req *r, struct manager *m, struct control_request request)
 {
 	bool all = request.op == CONTROL_SLOT_BACKUP && !http_req_arg(r->http, "slot");
@@ -36,9 +35,7 @@ void api_slot_request(struct api_req *r, struct manager *m, struct control_reque
 
 	request.id = (char *)(uintptr_t)r->vars[0];
 	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
-	    (!all && api_slot_arg(r, &request.slot) < 0) ||
-	    control_feature_check(manager_store(m), FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE,
-				  &r->err) < 0)
+	    (!all && api_slot_arg(r, &request.slot) < 0))
 		api_reply_error(r, &r->err);
 	else if (query_bool(r->query, "dry-run", false)) /* api/extension.c has checked the route */
 		dry_run_reply(r, m, request);

@@ -213,7 +213,7 @@ void task_forward_ready(struct api_req *r, struct manager *m)
 	if (rc == 0)
 		rc = task_forward_target(store, r->token, r->vars[0], &t, &r->err);
 	if (rc == 0)
-		rc = node_transfer_check(store_node(store, t->node), &request, &r->err);
+		rc = node_transfer_check(store_node(store, t->node), &r->err);
 	if (rc != 0) {
 		api_reply_error(r, &r->err);
 	} else if (dry_run && (!*dry_run || query_bool(r->query, "dry-run", false))) {

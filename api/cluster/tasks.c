@@ -154,13 +154,13 @@ static void attachment_view_fill(const struct store *store, const struct attachm
 	at->addresses = a->addresses;
 }
 
-/* Shows the pin for the platform of the task's node. An older node ignores pins. */
+/* Shows the pin for the platform of the task's node. */
 static void task_image_fill(const struct template *tpl, const struct node *n, struct task_view *ret)
 {
 	auto_free char *platform = NULL;
 	const struct image_pin *pin;
 
-	if (!tpl || !tpl->images.all.n || !n || n->description.feature_level < FEATURE_RECONCILE)
+	if (!tpl || !tpl->images.all.n || !n)
 		return;
 	platform = image_pin_platform(n->description.platform.os,
 				      n->description.platform.architecture);

@@ -152,7 +152,7 @@ bool stack_access_check(struct api_req *r)
 }
 
 /* Returns the request's state, or responds with an error and returns NULL. */
-static struct stack_change *change_new(struct api_req *r, struct manager *m, enum control_op op)
+static struct stack_change *change_new(struct api_req *r, enum control_op op)
 {
 	struct stack_change *c = xcalloc(1, sizeof *c);
 
@@ -165,19 +165,8 @@ static struct stack_change *change_new(struct api_req *r, struct manager *m, enu
 	/* The leader checks this too, but by then the source would have been read. */
 	if (!stack_access_check(r))
 		return NULL;
-	if (control_feature_check(manager_store(m), FEATURE_STACKS, CONTROL_STACK_FEATURE,
-				  &r->err) < 0) {
-		api_reply_status(r, 501, err_text(&r->err));
-		return NULL;
-	}
 	if (options_read(c) < 0) {
 		api_reply_error(r, &r->err);
-		return NULL;
-	}
-	if (c->request.rollback_on_failure &&
-	    control_feature_check(manager_store(m), FEATURE_SAFE_UPDATES, CONTROL_GUARD_FEATURE,
-				  &r->err) < 0) {
-		api_reply_status(r, 501, err_text(&r->err));
 		return NULL;
 	}
 	r->recorded = c->dry_run; /* the audit log omits plans */
@@ -502,7 +491,7 @@ static int source_read(struct stack_change *c, struct compose_source *ret)
 
 void stack_deploy_ready(struct api_req *r, struct manager *m)
 {
-	struct stack_change *c = change_new(r, m, CONTROL_STACK_APPLY);
+	struct stack_change *c = change_new(r, CONTROL_STACK_APPLY);
 
 	if (!c)
 		return;
@@ -521,7 +510,7 @@ static void rollback_submit(struct api_req *r)
 
 void stack_rollback_ready(struct api_req *r, struct manager *m)
 {
-	struct stack_change *c = change_new(r, m, CONTROL_STACK_ROLLBACK);
+	struct stack_change *c = change_new(r, CONTROL_STACK_ROLLBACK);
 
 	if (c && r->body->len && strcmp(r->body->p, "{}") != 0)
 		api_reply_fail(r, -EINVAL,
@@ -539,7 +528,7 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 
 void stack_delete_ready(struct api_req *r, struct manager *m)
 {
-	struct stack_change *c = change_new(r, m, CONTROL_STACK_REMOVE);
+	struct stack_change *c = change_new(r, CONTROL_STACK_REMOVE);
 
 	if (c)
 		change_submit(c);

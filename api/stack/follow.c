@@ -168,9 +168,6 @@ static void follow_set_ready(struct api_req *r, struct manager *m)
 		api_reply_fail(r, -EINVAL,
 			       "invalid JSON: the body needs Spec.URL, and Spec.Interval is a "
 			       "number of nanoseconds");
-	else if (control_feature_check(manager_store(m), FEATURE_FOLLOW, FOLLOW_FEATURE, &r->err) <
-		 0)
-		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, follow_answer_write);
 	table_done(&follow_body_table, &body);
@@ -187,7 +184,7 @@ static void follow_update_ready(struct api_req *r, struct manager *m)
 
 	if (r->body->len)
 		explicit_bzero(r->body->p, r->body->len);
-	/* Clients send an empty request to learn whether the daemon has this route. */
+	/* The client of release 0.4.0 sends an empty request before it follows a branch. */
 	r->recorded =
 		rc == 0 && table_equal(&follow_update_table, &update, &(struct follow_update){0});
 	if (rc < 0)
@@ -198,9 +195,6 @@ static void follow_update_ready(struct api_req *r, struct manager *m)
 		api_reply_fail(r, -EINVAL, "no setting is given: name at least one to change");
 	else if (!f || !access_sees(r->token, manager_store(m), &f->o))
 		api_reply_fail(r, -ENOENT, FOLLOW_MISSING, r->vars[0]);
-	else if (control_feature_check(manager_store(m), FEATURE_FOLLOW_SETUP,
-				       FOLLOW_UPDATE_FEATURE, &r->err) < 0)
-		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, follow_answer_write);
 	table_done(&follow_update_table, &update);
@@ -218,10 +212,6 @@ static void follow_send(struct api_req *r, struct manager *m, enum control_op op
 		api_reply_fail(r, -EBUSY,
 			       "stack %s is not polled, because %s; run `shoal stack resume %s`",
 			       f->o.id, f->suspended, f->o.id);
-	else if (op == CONTROL_FOLLOW_RETRY &&
-		 control_feature_check(manager_store(m), FEATURE_FOLLOW_SETUP, FOLLOW_RETRY_FEATURE,
-				       &r->err) < 0)
-		api_reply_error(r, &r->err);
 	else
 		api_control(r, &(struct control_request){.op = op, .id = f->o.id, .force = polls},
 			    status, NULL);

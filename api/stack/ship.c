@@ -20,11 +20,6 @@
 #include "model/service/mount.h"
 #include "model/value/shipped.h"
 
-static int feature_check(const struct store *store, struct err *e)
-{
-	return control_feature_check(store, FEATURE_SHIPPED_FILES, "shipping a stack's files", e);
-}
-
 /* ---- Packing ---- */
 
 struct packing {
@@ -122,7 +117,7 @@ void stack_files_pack(struct stack_change *c, const struct store *store,
 
 	if (source->packed) /* the reader is not trusted to finish */
 		(void)err_set(failure, -EPROTO, "the Compose reader has asked for files twice");
-	if (failure->code || feature_check(store, failure) < 0) {
+	if (failure->code) {
 		done(arg);
 		return;
 	}
@@ -242,7 +237,7 @@ static void archive_request_free(void *state)
 }
 
 /* Returns the request's state, or responds with an error and returns NULL. */
-static struct archive_request *archive_request_new(struct api_req *r, struct manager *m)
+static struct archive_request *archive_request_new(struct api_req *r)
 {
 	const char *digest = str_or_empty(http_query_get(r->query, "digest"));
 	struct archive_request *a;
@@ -253,10 +248,6 @@ static struct archive_request *archive_request_new(struct api_req *r, struct man
 		api_reply_fail(r, -EINVAL,
 			       "invalid digest \"%.80s\": it must be sha256: and 64 hex digits",
 			       digest);
-		return NULL;
-	}
-	if (feature_check(manager_store(m), &r->err) < 0) {
-		api_reply_status(r, 501, err_text(&r->err));
 		return NULL;
 	}
 	a = xmalloc(sizeof *a);
@@ -291,7 +282,7 @@ static void archive_request_done(void *arg)
 
 void stack_files_inspect_ready(struct api_req *r, struct manager *m)
 {
-	struct archive_request *a = archive_request_new(r, m);
+	struct archive_request *a = archive_request_new(r);
 
 	if (!a)
 		return;
@@ -310,7 +301,7 @@ static void archive_uploaded(struct api_req *r, int fd, void *data)
 void stack_files_upload_handler(struct api_req *r)
 {
 	struct manager *m = api_manager(r);
-	struct archive_request *a = m ? archive_request_new(r, m) : NULL;
+	struct archive_request *a = m ? archive_request_new(r) : NULL;
 
 	if (a)
 		api_upload_at_most(r, a->engine, LIMIT_SHIP_BYTES, archive_uploaded,

@@ -45,16 +45,19 @@ enum stream_purpose {
 	STREAM_VOLUME = 10,  /* a copy of volumes, or their lease (agent/mover/activity.h) */
 };
 
-/* Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. */
-#define STREAM_FEATURE_ROLLBACK_MARKS 1u /* see manager/raft/rollback_detect.h */
-#define STREAM_FEATURE_SHARING 2u        /* image sharing (model/wire/share.h) */
-#define STREAM_FEATURE_DRAINING 4u       /* connection draining (model/wire/draining.h) */
-#define STREAM_FEATURE_TRACING 8u        /* network traces (model/wire/trace.h) */
-#define STREAM_FEATURE_USAGE 16u         /* usage reports (model/wire/usage.h) */
+/*
+ * Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. Every
+ * supported peer has the lowest five, and release 0.4.0 requires them.
+ */
+#define STREAM_FEATURES 31u
 
-/* The protocol versions that this build supports. Peers use the highest one they share. */
+/*
+ * The protocol versions that this build supports. Peers use the highest one they share. From 10 on,
+ * a release's version is its feature level (model/value/features.h), so that a later release can
+ * refuse it at the hello. All earlier releases have version 1.
+ */
 #define STREAM_VERSION_MIN 1
-#define STREAM_VERSION_MAX 1
+#define STREAM_VERSION_MAX 10
 
 #define STREAM_ADDRESS_MAX 64 /* bytes of "ip:port" or "[ip6]:port" with NUL */
 

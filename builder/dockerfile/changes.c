@@ -12,7 +12,7 @@
 
 static int change_apply(struct config_editor *editor, const char *text, struct err *e)
 {
-	struct instruction_reader reader = {.at = text, .escape = '\\', .lenient = true};
+	struct instruction_reader reader = {.at = text, .escape = '\\'};
 
 	for (;;) {
 		auto_instruction in = {0};

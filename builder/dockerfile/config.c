@@ -285,9 +285,7 @@ static int apply_volume(struct config_editor *c, const struct instruction *in, s
 		auto_free char *path = NULL;
 		int rc = expand(c, arg, &path, e);
 
-		if (rc == -EINVAL && in->lenient && in->json)
-			path = xstrdup(arg);
-		else if (rc < 0)
+		if (rc < 0)
 			return rc;
 		if (!*word_skip(path, 0))
 			return err_set(e, -EINVAL, "VOLUME specified can not be an empty string");
@@ -338,7 +336,6 @@ static int health_flags_read(const struct instruction *in, struct image_health *
 		     {"start-period", &h->start_period_ns},
 		     {"start-interval", &h->start_interval_ns}};
 	const char *retries = instruction_flag(in, "retries");
-	int64_t min_ns = in->lenient ? 1 : NS_PER_MS;
 	char *end;
 
 	for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
@@ -346,7 +343,7 @@ static int health_flags_read(const struct instruction *in, struct image_health *
 		int64_t *ns = flags[i].value;
 
 		if (str_is_set(text) &&
-		    (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < min_ns)))
+		    (duration_parse(text, ns) < 0 || (*ns != 0 && *ns < NS_PER_MS)))
 			return err_set(e, -EINVAL,
 				       "invalid value for HEALTHCHECK flag: --%s=%.60s; write a "
 				       "duration of at least 1ms, such as 30s",
@@ -355,7 +352,7 @@ static int health_flags_read(const struct instruction *in, struct image_health *
 	if (!str_is_set(retries))
 		return 0;
 	h->retries = strtoll(retries, &end, 10);
-	if (*end || h->retries < 0 || (h->retries > INT32_MAX && !in->lenient))
+	if (*end || h->retries < 0 || h->retries > INT32_MAX)
 		return err_set(e, -EINVAL, "invalid value for HEALTHCHECK flag: --retries=%.60s",
 			       retries);
 	return 0;

@@ -88,8 +88,7 @@ int err_suggest(struct err *e, int code, const char *name)
 
 /* ---- Words ---- */
 
-/* If `braces` is set, "${...}" also protects blanks. */
-static size_t word_scan(const char *text, char escape, bool braces)
+size_t word_length(const char *text, char escape)
 {
 	char quote = 0;
 	size_t n = 0;
@@ -101,15 +100,8 @@ static size_t word_scan(const char *text, char escape, bool braces)
 			quote = 0;
 		else if (!quote && (text[n] == '"' || text[n] == '\''))
 			quote = text[n];
-		else if (!quote && braces && text[n] == '$' && text[n + 1] == '{')
-			quote = '}';
 	}
 	return n;
-}
-
-size_t word_length(const char *text, char escape)
-{
-	return word_scan(text, escape, false);
 }
 
 const char *word_skip(const char *text, size_t n)
@@ -218,7 +210,7 @@ static int flag_add(struct instruction *in, char *name, struct err *e)
 		return err_suggest(
 			e, err_set(e, -EINVAL, "unknown %s flag: --%.60s", syntax->name, name),
 			typo_nearest(name, syntax->flags, FLAGS_MAX));
-	if (!in->lenient && !among(name, repeatable_flags, ARRAY_LEN(repeatable_flags)) &&
+	if (!among(name, repeatable_flags, ARRAY_LEN(repeatable_flags)) &&
 	    instruction_flag(in, name))
 		return err_set(e, -EINVAL, "duplicate flag specified: --%s", name);
 	if (among(name, boolean_flags, ARRAY_LEN(boolean_flags))) {
@@ -256,8 +248,6 @@ static int flags_parse(struct instruction *in, const char **text, char escape, s
 {
 	int rc = 0;
 
-	if (in->lenient && !syntaxes[in->keyword].flags[0])
-		return 0;
 	while (rc == 0 && strncmp(*text, "--", 2) == 0) {
 		size_t n = word_length(*text, escape);
 		auto_free char *flag = xstrndup(*text + 2, n - 2);
@@ -282,12 +272,10 @@ static int json_parse(struct instruction *in, const char *text, struct err *e)
 	for (size_t i = 0; rc > 0 && i < json_array_size(array); i++) {
 		if (json_is_string(json_array_get(array, i)))
 			continue;
-		rc = 0;
-		if (!in->lenient)
-			rc = err_set(e, -EINVAL,
-				     "the JSON array of %s may contain only strings; put item %zu "
-				     "in double quotes",
-				     keyword_name(in->keyword), i + 1);
+		rc = err_set(e, -EINVAL,
+			     "the JSON array of %s may contain only strings; put item %zu "
+			     "in double quotes",
+			     keyword_name(in->keyword), i + 1);
 	}
 	for (size_t i = 0; rc > 0 && i < json_array_size(array); i++)
 		strs_add(&in->args, json_string_value(json_array_get(array, i)));
@@ -313,7 +301,7 @@ static int pairs_parse(struct instruction *in, const char *text, char escape, st
 	for (; *text; text = word_skip(text, n)) {
 		const char *equals;
 
-		n = word_scan(text, escape, in->lenient);
+		n = word_length(text, escape);
 		equals = memchr(text, '=', n);
 		if (!equals || equals == text)
 			return err_set(e, -EINVAL,
@@ -346,7 +334,7 @@ static int args_parse(struct instruction *in, const char *text, char escape, str
 		if (form == FORM_PATHS)
 			n = strcspn(text, BLANKS);
 		else if (form == FORM_WORDS || form == FORM_LIST)
-			n = word_scan(text, escape, in->lenient);
+			n = word_length(text, escape);
 		else
 			n = strlen(text);
 		arg_add(in, text, n);
@@ -426,7 +414,7 @@ int instruction_parse(struct instruction *in, char escape, struct err *e)
 	if (in->keyword == KEYWORD_UNKNOWN)
 		return keyword_unknown(in->text, e);
 	/* A build gives the same image whatever the case of its keywords. */
-	if (in->keyword == KEYWORD_ONBUILD && !in->lenient)
+	if (in->keyword == KEYWORD_ONBUILD)
 		(void)keyword_normalize(in->text + (rest - in->text));
 	rc = flags_parse(in, &rest, escape, e);
 	if (rc == 0)

@@ -56,7 +56,6 @@ struct instruction {
 	LIST_OF(struct heredoc) heredocs;
 	unsigned first_line, last_line;
 	bool has_empty_line; /* inside a continuation, which is deprecated */
-	bool lenient;        /* it is a --change, which may use the forms that changes.h lists */
 };
 void instruction_done(struct instruction *in);
 #define auto_instruction CLEANUP(instruction_done) struct instruction

@@ -52,10 +52,8 @@ static int lines_join(struct instruction_reader *r, struct instruction *ret, str
 
 		n = trimmed_length(line, n);
 		indent = indent_length(line);
-		if (indent >= n && text.len > 0) {
-			continued = !r->lenient;
+		if (indent >= n && text.len > 0)
 			ret->has_empty_line = true;
-		}
 		if (indent >= n || line[indent] == '#')
 			continue;
 		if (text.len == 0) {
@@ -241,7 +239,6 @@ int instruction_read(struct instruction_reader *r, struct instruction *ret, stru
 
 	if (rc < 0 || !ret->text)
 		return rc;
-	ret->lenient = r->lenient;
 	rc = instruction_parse(ret, r->escape, e);
 	if (rc == 0 && ret->keyword == KEYWORD_ONBUILD)
 		rc = trigger_read(r, ret, e);

@@ -9,7 +9,6 @@ struct instruction_reader {
 	const char *at; /* the rest of the text */
 	unsigned line;  /* the number of lines read */
 	char escape;
-	bool lenient; /* see struct instruction; also, an empty line ends a continued instruction */
 };
 
 /*

@@ -39,16 +39,6 @@ void author_cells_fill(json_t *row, const char *author)
 	cell_take(row, ".Caller", author_text(author));
 }
 
-int person_filter_check(const struct flags *f, const void *person, struct err *e)
-{
-	if (person || flag_list(f, "filter")->n == 0)
-		return 0;
-	return err_set(
-		e, -ENOSYS,
-		"cannot filter by person: this daemon's version of Shoal has no such filter; "
-		"upgrade all managers first");
-}
-
 void person_filter_hint(struct cli *c, const struct flags *f, size_t found)
 {
 	STRS_EACH (filter, flag_list(f, "filter")) {

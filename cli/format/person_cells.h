@@ -22,10 +22,5 @@ void person_cells_fill(json_t *row, const char *identity);
 void author_cells_fill(json_t *row, const char *author);
 /* The text of that cell. The caller frees it. */
 char *author_text(const char *author);
-/*
- * Checks a row of a filtered list, because an older daemon ignores the filter. Returns -ENOSYS if
- * there are filters and the row has no person.
- */
-int person_filter_check(const struct flags *f, const void *person, struct err *e);
 /* Explains an empty list if a filter names a person by neither an address nor an ID. */
 void person_filter_hint(struct cli *c, const struct flags *f, size_t found);

@@ -62,11 +62,6 @@ int cli_network_trace(struct cli *c, const struct flags *f)
 		path_query(&path, "node", flag_text(f, "node"));
 	if (call_read(c, "POST", buf_text(&path), NULL, &trace_report_table, &report, &e) < 0)
 		return cli_fail(c, &e);
-	if (flag_is_set(f, "node") && !report.node) {
-		table_done(&trace_report_table, &report);
-		(void)err_set(&e, -ENOSYS, "this manager is too old for --node; upgrade it");
-		return cli_fail(c, &e);
-	}
 	if (json) {
 		(void)json_write(&trace_report_table, &report, &out);
 	} else {

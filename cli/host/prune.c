@@ -159,7 +159,7 @@ static int64_t prune_system_cache(struct cli *c, const struct strs *filters, boo
 	}
 	bytes = none ? 0 : prune_cache(c, &kept, all, 0, e);
 	strs_done(&kept);
-	return bytes == -ENOSYS ? 0 : bytes; /* earlier releases have no builder */
+	return bytes;
 }
 
 static void report_nothing(struct cli *c, const json_t *v)

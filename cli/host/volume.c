@@ -89,19 +89,13 @@ static int volume_remove_on(struct cli *c, const char *node, const char *name, b
 			    struct err *e)
 {
 	auto_buf path = CALL_PATH;
-	int rc;
 
 	path_add(&path, "/volumes/%/remove", name);
 	if (strcmp(node, "self") != 0)
 		path_query(&path, "node", node);
 	if (force)
 		path_query(&path, "force", "1");
-	rc = call_do(c, "POST", buf_text(&path), NULL, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(e, -ENOSYS,
-			       "this manager is too old to remove the volumes of other nodes; "
-			       "upgrade it");
-	return rc;
+	return call_do(c, "POST", buf_text(&path), NULL, e);
 }
 
 /* Adds the volumes of a response. `node` is the name of their node, or NULL. */
@@ -139,7 +133,6 @@ struct node_volumes {
 	const json_t *node;
 	json_t *response; /* of a listing; NULL if the request failed */
 	struct err err;
-	bool lacks_route; /* `err` says that the manager does not know the request */
 };
 
 struct volume_survey {
@@ -173,7 +166,6 @@ static void survey_work(struct cli *c, struct volume_survey *s)
 					       flag_true(s->f, "force"), &n->err);
 		else
 			(void)volumes_get(c, s->f, n->node, &n->response, &n->err);
-		n->lacks_route = refusal_is(c, &n->err, REFUSAL_NO_ROUTE);
 	}
 }
 
@@ -238,11 +230,9 @@ static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct lis
 		if (result < 0)
 			continue;
 		*e = n->err;
-		if (n->lacks_route) {
-			result = err_set(e, -ENOSYS,
-					 "this manager is too old for --all-nodes; upgrade it");
-		} else if (e->code == -EPERM || refusal_is(NULL, e, REFUSAL_INVALID_FILTER) ||
-			   e->code == -EINVAL) { /* as on every node */
+		if (refusal_is(NULL, e, REFUSAL_NO_ROUTE) || e->code == -EPERM ||
+		    refusal_is(NULL, e, REFUSAL_INVALID_FILTER) ||
+		    e->code == -EINVAL) { /* as on every node */
 			result = e->code;
 		} else {
 			(void)err_wrap(e, "cannot list the volumes of %s", name);

@@ -8,7 +8,6 @@
 #include "cli/container/demux.h"
 #include "cli/image/archive_file.h"
 #include "cli/message.h"
-#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/grant.h"
@@ -31,14 +30,6 @@ static void archive_path(const struct flags *f, const char *verb, const char *fl
 		path_query(ret, "node", node);
 	if (flag_true(f, flag))
 		path_query(ret, flag, "1");
-}
-
-static int archive_fail(struct cli *c, struct err *e)
-{
-	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
-		(void)err_set(e, -ENOSYS,
-			      "the daemon is too old to export or import volumes; upgrade it");
-	return cli_fail(c, e);
 }
 
 static ssize_t download_write(void *data, const char *p, size_t n)
@@ -93,7 +84,7 @@ int cli_volume_export(struct cli *c, const struct flags *f)
 	path_query(&path, "multiplex", "1");
 	if (rc == 0)
 		rc = download_run(c, buf_text(&path), &d, &e);
-	return archive_file_close(&d.file, rc, &e) < 0 ? archive_fail(c, &e) : 0;
+	return archive_file_close(&d.file, rc, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 /* Returns the stack in the imported volume's label, "" if it has none, or NULL if that is unknown.
@@ -118,20 +109,14 @@ static char *imported_stack(struct cli *c, const struct flags *f)
 	return NULL;
 }
 
-/* Fails if an older daemon has ignored --stack. Warns if the name suggests another stack. */
-static int import_label_check(struct cli *c, const struct flags *f, struct err *e)
+/* Warns if the name suggests another stack. */
+static void import_label_warn(struct cli *c, const struct flags *f)
 {
-	const char *name = f->args[0], *wanted = flag_text(f, "stack");
+	const char *name = f->args[0];
 	auto_free char *stack = imported_stack(c, f), *prefix = NULL, *shown = NULL;
 
-	if (stack && wanted && strcmp(stack, wanted) != 0)
-		return err_set(
-			e, -ENOSYS,
-			"volume %s was imported, but not for stack %s: the daemon is too old "
-			"for --stack; upgrade it",
-			name, wanted);
 	if (!str_is_set(stack) || !strchr(name, '_'))
-		return 0;
+		return;
 	prefix = xasprintf("%s_", stack);
 	shown = text_plain(stack, "");
 	if (strncmp(name, prefix, strlen(prefix)) != 0)
@@ -139,7 +124,6 @@ static int import_label_check(struct cli *c, const struct flags *f, struct err *
 			    "warning: volume %s belongs to stack %s, so the tokens of other stacks "
 			    "cannot mount it; to change that, remove it and import it with --stack",
 			    name, shown);
-	return 0;
 }
 
 int cli_volume_import(struct cli *c, const struct flags *f)
@@ -155,9 +139,9 @@ int cli_volume_import(struct cli *c, const struct flags *f)
 		(void)err_set(&e, -EINVAL,
 			      "cannot read an archive from a terminal; redirect standard input, or "
 			      "name a file with --input");
-	if (e.code < 0 || archive_send(c, buf_text(&path), input, false, &e) < 0 ||
-	    import_label_check(c, f, &e) < 0)
-		return archive_fail(c, &e);
+	if (e.code < 0 || archive_send(c, buf_text(&path), input, false, &e) < 0)
+		return cli_fail(c, &e);
+	import_label_warn(c, f);
 	(void)fprintf(c->out, "%s\n", f->args[0]);
 	return 0;
 }

@@ -179,12 +179,10 @@ static int sides_read(struct migration *m, struct err *e)
 	STRS_EACH (address, flag_list(m->flags, "to"))
 		if (side_connect(m, &m->shoal, address, ms, e) < 0)
 			return e->code;
-	/* Earlier releases lack this suffix, and would take a digest for the tag "latest". */
 	LIST_EACH (d, &m->shoal.daemons)
 		if (!strstr(doc_text(d->info, "ServerVersion"), "+shoal"))
 			return err_set(e, -EINVAL,
-				       "the daemon at %s is not Shoal, or is too old: check --host "
-				       "and --to, or upgrade it",
+				       "the daemon at %s is not Shoal: check --host and --to",
 				       d->url);
 	if (side_read(&m->docker, e) < 0 || side_read(&m->shoal, e) < 0)
 		return e->code;

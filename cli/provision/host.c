@@ -91,8 +91,6 @@ static int host_inspect(struct host *h, struct err *e)
 	if (rc < 0 || host_run(h, "run uname", "uname -m", e) < 0)
 		return e->code;
 	h->machine = xstrdup(buf_text(&h->shell.output));
-	if (!release_installs_packages(&h->p->release))
-		return 0;
 	if (host_run(h, "query the package manager", format_command, e) < 0)
 		return e->code;
 	for (enum release_format i = 0; i < RELEASE_FORMATS; i++)

@@ -38,11 +38,6 @@ int release_compare(const struct release *r, const char *version)
 	return strverscmp(r->version, str_or_empty(version));
 }
 
-bool release_installs_packages(const struct release *r)
-{
-	return strchr(r->version, '+') != NULL; /* the versions of builds came with the option */
-}
-
 /* Returns the name that deploy/release gives to a file. The caller frees it. */
 static char *file_name(const char *version, enum release_format format, enum release_arch arch)
 {

@@ -31,7 +31,5 @@ void release_done(struct release *r);
 /* Gets the archive for an architecture as `uname -m` or a node names it. `r` owns it. */
 int release_archive(struct release *r, const char *machine, enum release_format format,
 		    const struct buf **ret, struct err *e);
-/* Returns whether the release's install.sh has --package. Releases up to 0.3.0 lack it. */
-bool release_installs_packages(const struct release *r);
 /* Compares the release with `version`, which may be NULL. A positive result means it is newer. */
 int release_compare(const struct release *r, const char *version);

@@ -15,6 +15,7 @@
 #include "cli/provision/order.h"
 #include "cli/service_view.h"
 #include "cli/ssh.h"
+#include "model/value/features.h"
 #include "model/value/labels.h"
 
 /*
@@ -58,6 +59,20 @@ static int upgrade_resolve(struct upgrade *u, const char *name, const char *valu
 	return 0;
 }
 
+/*
+ * Refuses a node that cannot run beside this release. Upgraded managers would replace its tasks
+ * while it keeps running them. Only a worker that is down and not `selected` may stay behind.
+ */
+static int upgrade_check_age(const struct node *n, bool selected, struct err *e)
+{
+	const char *version = n->description.engine.version;
+
+	if (!str_is_set(version) || strverscmp(version, RELEASE_MIN) >= 0 ||
+	    (!selected && n->status.state == NODE_DOWN && n->spec.role != ROLE_MANAGER))
+		return 0;
+	return release_too_old(provision_node_name(n), version, e);
+}
+
 static int upgrade_select(struct upgrade *u, struct err *e)
 {
 	CLEANUP(strmap_done) struct strmap named = {0}, skipped = {0};
@@ -70,8 +85,12 @@ static int upgrade_select(struct upgrade *u, struct err *e)
 			return e->code;
 	LIST_EACH (n, &u->p.nodes.list) {
 		int newer = release_compare(&u->p.release, n->description.engine.version);
+		bool selected =
+			(!named.n || strmap_get(&named, n->o.id)) && !strmap_get(&skipped, n->o.id);
 
-		if ((named.n && !strmap_get(&named, n->o.id)) || strmap_get(&skipped, n->o.id))
+		if (upgrade_check_age(n, selected, e) < 0)
+			return e->code;
+		if (!selected)
 			continue;
 		if (newer < 0)
 			return err_set(

@@ -22,7 +22,6 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/endpoint.h"
-#include "cli/refusal.h"
 
 #define BLOCK (64u << 10)
 #define ACCEPT_RETRY_MS 100 /* after a lack of descriptors */
@@ -237,7 +236,7 @@ static int forwarder_init(struct forwarder *all, const char *task, uint16_t port
 	auto_buf path = CALL_PATH;
 	int rc = cli_endpoint_get(all->cli, &all->endpoint, e);
 
-	/* Such a name matches no route, which would look like an old daemon. */
+	/* Such a name matches no route. */
 	if (!isalnum((unsigned char)*task) || strchr(task, '/'))
 		return err_set(e, -ENOENT,
 			       "no service or task is named \"%.80s\"; write SERVICE, SERVICE.SLOT "
@@ -248,8 +247,6 @@ static int forwarder_init(struct forwarder *all, const char *task, uint16_t port
 	all->check_path = xasprintf("%s&dry-run=1", all->path);
 	if (rc == 0)
 		rc = call_do(all->cli, "POST", all->check_path, NULL, e);
-	if (rc < 0 && refusal_is(all->cli, e, REFUSAL_NO_ROUTE))
-		return err_set(e, -ENOSYS, "the daemon is too old to forward ports; upgrade it");
 	http_client_free(TAKE_PTR(all->cli->http));
 	return rc;
 }

@@ -108,11 +108,6 @@ static int slot_bind(struct cli *c, const char *name, const char *node, struct e
 	path_query(&path, "slot", dot + 1);
 	path_query(&path, "node", node);
 	rc = call_read(c, "POST", buf_text(&path), NULL, &id_view_table, &answer, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(
-			e, -ENOSYS,
-			"binding a sticky slot to a node requires Shoal 0.3.0 or later, which this "
-			"daemon does not run: upgrade all managers first");
 	if (rc == 0)
 		service_warn(c, &answer.warnings);
 	table_done(&id_view_table, &answer);

@@ -12,7 +12,6 @@
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
 #include "cli/message.h"
-#include "cli/refusal.h"
 #include "cli/text.h"
 #include "model/wire/spec_diff.h"
 #include "model/wire/versions.h"
@@ -38,17 +37,11 @@ static int versions_get(struct cli *c, const char *service, const struct strs *f
 			struct version_list *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
-	int rc;
 
 	path_add(&path, "/services/%/history", service);
 	if (path_filters(&path, filters, NULL, NULL, e) < 0)
 		return e->code;
-	rc = call_get(c, buf_text(&path), &version_list_table, ret, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(e, -ENOSYS,
-			       "a service's history requires Shoal 0.3.0 or later, which this "
-			       "daemon does not run: upgrade all managers first");
-	return rc;
+	return call_get(c, buf_text(&path), &version_list_table, ret, e);
 }
 
 /* Returns the image's ID, or its digest if only that is known, or "". */
@@ -104,11 +97,6 @@ int cli_service_history(struct cli *c, const struct flags *f)
 
 	if (versions_get(c, f->args[0], flag_list(f, "filter"), &all, &e) < 0)
 		return cli_fail(c, &e);
-	LIST_EACH (v, &all.versions)
-		if (person_filter_check(f, v->person, &e) < 0) {
-			table_done(&version_list_table, &all);
-			return cli_fail(c, &e);
-		}
 	person_filter_hint(c, f, all.versions.n);
 	memcpy(columns, version_columns, sizeof columns);
 	LIST_EACH (v, &all.versions)

@@ -218,10 +218,10 @@ static int search_run(struct task_sink *s, const char *kind, const char *id, str
 	if (rc == 0)
 		rc = call_get(s->c, buf_text(&path), &log_search_table, &found, e);
 	if (rc == -ENOENT && !s->removed)
-		rc = err_set(e, -ENOSYS,
-			     "cannot search the logs of %s: it was removed, or the daemon is not "
-			     "Shoal 0.3.0 or later",
-			     s->f->args[0]);
+		rc = err_set(
+			e, -ENOSYS,
+			"cannot search the logs of %s: it was removed, or the daemon is not Shoal",
+			s->f->args[0]);
 	if (rc == 0)
 		rc = search_print(s, &found, e);
 	table_done(&log_search_table, &found);

@@ -157,11 +157,6 @@ static int run_create(const struct attached *a, const struct flags *f, struct id
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
 	if (rc == 0)
 		call_warnings_print(c, &ret->warnings);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		rc = err_set(e, -ENOSYS,
-			     "%s requires a newer version of Shoal than this daemon runs: upgrade "
-			     "all managers first",
-			     detach ? ONE_OFF_FEATURE : ATTACHED_RUN_FEATURE);
 	table_done(&one_off_request_table, &r);
 	table_done(&service_view_table, &origin);
 	return rc;

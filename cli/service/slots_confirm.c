@@ -9,24 +9,19 @@
 #include "cli/call.h"
 #include "cli/confirm.h"
 #include "cli/message.h"
-#include "cli/refusal.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
 
-/* Fills `ret` with the managers' warnings. Returns 1, or 0 if the daemon is too old for that. */
+/* Fills `ret` with the managers' warnings. */
 static int recovery_preview(struct cli *c, const struct buf *path, struct id_view *ret,
 			    struct err *e)
 {
 	auto_buf dry_run = CALL_PATH;
-	struct err why = ERR_INIT;
 
 	(void)buf_adds(&dry_run, buf_text(path));
 	path_query(&dry_run, "dry-run", "1");
 	path_query(&dry_run, "consistent", "1");
-	if (call_read(c, "POST", buf_text(&dry_run), NULL, &id_view_table, ret, &why) == 0)
-		return 1;
-	return refusal_is(c, &why, REFUSAL_NO_DRY_RUN) ? 0
-						       : err_set(e, why.code, "%s", err_text(&why));
+	return call_read(c, "POST", buf_text(&dry_run), NULL, &id_view_table, ret, e);
 }
 
 /* Shows the warnings, if there are any. With `asks`, it fails unless the user accepts them. */
@@ -55,18 +50,8 @@ int recovery_request(struct cli *c, const struct recovery *r, struct buf *path, 
 		     struct err *e)
 {
 	struct id_view preview = {0}, answer = {0};
-	int previewed = recovery_preview(c, path, &preview, e);
-	int rc = MIN_OF(previewed, 0);
+	int rc = recovery_preview(c, path, &preview, e);
 
-	if (!previewed && (r->kept || r->from)) /* it would restore the slot's own snapshot */
-		rc = err_set(e, -ENOSYS, "the daemon is too old for --%s; upgrade it",
-			     r->kept ? "kept" : "from");
-	if (!previewed)
-		*LIST_ADD(&preview.warnings) = xasprintf(
-			"%s.%" PRIu64 " loses all writes since the copy that it starts on; `shoal "
-			"service data` shows the ages. If its node is not ready, make sure that it "
-			"is off.",
-			r->slot->d.service_name, r->slot->d.slot);
 	if (rc == 0 && warnings_confirm(c, &preview.warnings, r->asks, e) < 0)
 		rc = err_wrap(e, "cannot %s %s.%" PRIu64, r->verb, r->slot->d.service_name,
 			      r->slot->d.slot);
@@ -74,8 +59,6 @@ int recovery_request(struct cli *c, const struct recovery *r, struct buf *path, 
 		path_query(path, "snapshot", preview.id);
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(path), NULL, &id_view_table, &answer, e);
-	if (!previewed)
-		call_warnings_print(c, &answer.warnings);
 	*ret_id = TAKE_PTR(answer.id);
 	table_done(&id_view_table, &preview);
 	table_done(&id_view_table, &answer);

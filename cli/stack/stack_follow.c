@@ -13,7 +13,6 @@
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
 #include "cli/message.h"
-#include "cli/refusal.h"
 #include "cli/service/progress.h"
 #include "cli/stack/follow_flags.h"
 #include "cli/stack/stack_remote.h"
@@ -23,15 +22,6 @@
 #include "model/swarm/failure.h"
 
 #define KEY_BYTES 32
-
-static int follow_fail(struct cli *c, struct err *e)
-{
-	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
-		(void)err_set(e, -ENOSYS,
-			      "this daemon's version of Shoal lacks this command or setting for a "
-			      "git branch: upgrade all managers first");
-	return cli_fail(c, e);
-}
 
 int stack_follows_get(struct cli *c, const char *stack, struct follow_views *ret, struct err *e)
 {
@@ -287,22 +277,6 @@ static void hook_key_print(struct cli *c, const char *stack, const char *key)
 	(void)fflush(c->out);
 }
 
-/*
- * An older daemon would deploy without the settings that it does not know. It also lacks the route
- * for updates, with which an empty request changes nothing.
- */
-static int settings_support_check(struct cli *c, const char *stack, struct err *e)
-{
-	auto_buf path = CALL_PATH, json = BUF_INIT(2);
-
-	path_add(&path, "/follows/%/update", stack);
-	(void)buf_adds(&json, "{}");
-	if (call_do(c, "POST", buf_text(&path), &json, e) < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return e->code;
-	*e = ERR_INIT;
-	return 0;
-}
-
 /* A repeated -c of `stack deploy` merges the files, so users expect the same of --file. */
 static void files_warn(struct cli *c, const struct flags *f)
 {
@@ -331,11 +305,9 @@ static int follow_set(struct cli *c, const struct flags *f)
 	path_add(&path, "/follows/%", f->args[0]);
 	if (follow_flags_spec(f, &body.spec, &e) < 0 ||
 	    stack_follows_get(c, f->args[0], &before, &e) < 0 ||
-	    ((follow_settings_are_used(spec) || spec->expires || spec->expire_volumes) &&
-	     settings_support_check(c, f->args[0], &e) < 0) ||
 	    call_body(&follow_body_table, &body, &json, &e) < 0 ||
 	    call_warned(c, "PUT", buf_text(&path), &json, &e) < 0)
-		return follow_fail(c, &e);
+		return cli_fail(c, &e);
 	if (before.list.n)
 		follow_flags_reset_warn(c, &before.list.v->spec, spec);
 	hook_key_print(c, f->args[0], body.hook_key);
@@ -370,12 +342,12 @@ int cli_stack_follow_update(struct cli *c, const struct flags *f)
 	if (follow_flags_update(f, key, &json, &e) < 0 ||
 	    stack_follows_get(c, f->args[0], &before, &e) < 0 ||
 	    call_warned(c, "POST", buf_text(&path), &json, &e) < 0)
-		return follow_fail(c, &e);
+		return cli_fail(c, &e);
 	hook_key_print(c, f->args[0], key);
 	if (!before.list.n || str_same(before.list.v->state, "suspended"))
 		return 0;
 	if (poll_ensure(c, before.list.v, &e) < 0)
-		return follow_fail(c, &e);
+		return cli_fail(c, &e);
 	return follow_wait(c, f, before.list.v);
 }
 
@@ -396,7 +368,7 @@ static int follow_call(struct cli *c, const struct flags *f, const char *method,
 	struct err e = ERR_INIT;
 
 	path_add(&path, pattern, f->args[0]);
-	return call_do(c, method, buf_text(&path), NULL, &e) < 0 ? follow_fail(c, &e) : 0;
+	return call_do(c, method, buf_text(&path), NULL, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 /* Sends a request that starts a poll, and waits for its result. */
@@ -407,7 +379,7 @@ static int poll_call(struct cli *c, const struct flags *f, const char *pattern)
 	int status;
 
 	if (stack_follows_get(c, f->args[0], &before, &e) < 0)
-		return follow_fail(c, &e);
+		return cli_fail(c, &e);
 	status = follow_call(c, f, "POST", pattern);
 	return status ? status : follow_wait(c, f, before.list.n ? before.list.v : NULL);
 }
@@ -493,7 +465,7 @@ int cli_stack_following(struct cli *c, const struct flags *f)
 	if (status == 0 && only && !all.list.n)
 		status = err_set(&e, -ENOENT, FOLLOW_MISSING, only);
 	if (status < 0)
-		return follow_fail(c, &e);
+		return cli_fail(c, &e);
 	listing_init(&l, following_columns, ARRAY_LEN(following_columns), "Stack");
 	LIST_EACH (v, &all.list)
 		following_row_fill(listing_row(&l), v);

@@ -82,7 +82,7 @@ bool stack_grants_refuse(struct cli *c, const struct stack *s)
 	struct err e = ERR_INIT;
 	bool ret;
 
-	/* Older daemons lack these routes. The leader checks each write in any case. */
+	/* dockerd lacks these routes. The leader checks each write in any case. */
 	path_add(&path, "/access/self");
 	if (call_json(c, buf_text(&path), 0, &self, &e) == 0 &&
 	    str_same(view_text(self, "Role"), access_role_text(ACCESS_DEPLOY)))

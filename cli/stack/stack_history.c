@@ -157,15 +157,9 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 	path_add(&path, "/stacks/%/versions", f->args[0]);
 	if (path_filters(&path, filters, NULL, NULL, &e) < 0 ||
 	    call_get(c, buf_text(&path), &stored_list_table, &all, &e) < 0)
-		return stack_remote_fail(c, &e);
-	LIST_EACH (v, &all.list)
-		if (person_filter_check(f, v->person, &e) < 0) {
-			table_done(&stored_list_table, &all);
-			return cli_fail(c, &e);
-		}
+		return cli_fail(c, &e);
 	if (!flag_true(f, "quiet") && !filters->n &&
-	    stack_follows_get(c, f->args[0], &follows, &e) < 0 &&
-	    e.code != -ENOENT) /* an older daemon lacks the route */
+	    stack_follows_get(c, f->args[0], &follows, &e) < 0)
 		cli_message(c, "warning: commits without a version may be missing: %s",
 			    err_text(&e));
 	if (!all.list.n && !follows.list.n && !filters->n)
@@ -429,5 +423,5 @@ int cli_stack_export(struct cli *c, const struct flags *f)
 		rc = export_write(c, f, &all.list.v[0].source, &e);
 	}
 	table_done(&stored_list_table, &all);
-	return rc < 0 ? stack_remote_fail(c, &e) : 0;
+	return rc < 0 ? cli_fail(c, &e) : 0;
 }

@@ -43,7 +43,7 @@ static char *expiry_text(const json_t *stack)
 	return xasprintf("in %c%s%s", tolower((unsigned char)*span), span + 1, volumes);
 }
 
-/* Maps stacks to their cells. An older daemon, or a proxy that refuses /stacks, gives none. */
+/* Maps stacks to their cells. There are none with dockerd, or if a proxy refuses /stacks. */
 static void expiries_read(struct cli *c, struct strmap *ret)
 {
 	auto_buf path = CALL_PATH;
@@ -202,7 +202,7 @@ static int tasks_wait(struct cli *c, const char *stack, struct err *e)
 	return rc;
 }
 
-/* A stack may follow a branch without having a member. An older daemon lacks the route. */
+/* A stack may follow a branch without having a member. dockerd lacks the route. */
 static int following_end(struct cli *c, const char *stack, size_t *count, struct err *e)
 {
 	struct follow_views all = {0};

@@ -159,15 +159,6 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 	return p;
 }
 
-int stack_remote_fail(struct cli *c, struct err *e)
-{
-	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
-		(void)err_set(e, -ENOSYS,
-			      "a stack's versions require Shoal 0.3.0 or later, which this daemon "
-			      "does not run: upgrade all managers first");
-	return cli_fail(c, e);
-}
-
 void stack_number_query(struct buf *path, const struct flags *f, const char *name,
 			const char *parameter)
 {
@@ -286,7 +277,7 @@ static int deploy_decline(struct cli *c, const struct flags *f, const char *why)
 		(void)err_set(
 			&e, -ENOSYS,
 			"cannot use --%s: the stack cannot be deployed in one request, because %s",
-			needs, why ? why : "a manager is too old, or a proxy refuses /stacks");
+			needs, why ? why : "the daemon is not Shoal, or a proxy refuses /stacks");
 		return cli_fail(c, &e);
 	}
 	if (!why)
@@ -433,8 +424,7 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 		table_done(&list_service_view_table, &before);
 		return 0;
 	}
-	status = rc == 0 || r.errors.n ? result_print(c, &r, &(struct strs){0})
-				       : stack_remote_fail(c, &e);
+	status = rc == 0 || r.errors.n ? result_print(c, &r, &(struct strs){0}) : cli_fail(c, &e);
 	if (status == 0 && !options.detach &&
 	    stack_get(c, "services", f->args[0], &list_service_view_table, &after, &e) < 0)
 		status = cli_fail(c, &e);

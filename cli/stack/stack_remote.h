@@ -19,9 +19,6 @@ int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
 			const struct progress_options *o);
 /* Returns true if one of the services waits for the completion of `name`. */
 bool stack_service_is_awaited(const struct list_service_view *all, const char *name);
-/* Prints the error of a request to /stacks, or that the daemon lacks it. Returns the exit status.
- */
-int stack_remote_fail(struct cli *c, struct err *e);
 /* Appends the flag `name`, if it is set, as the query parameter `parameter`. */
 void stack_number_query(struct buf *path, const struct flags *f, const char *name,
 			const char *parameter);

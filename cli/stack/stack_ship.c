@@ -174,9 +174,8 @@ int stack_ship_upload(struct cli *c, const struct compose_project *p, const char
 		rc = call_get(c, buf_text(&path), &stored_view_table, &view, e);
 		if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
 			return err_set(e, -ENOSYS,
-				       "cannot ship %.150s: the daemon is too old; upgrade all "
-				       "nodes first, "
-				       "or use --ship-files=false to mount the nodes' own paths",
+				       "cannot ship %.150s: the daemon is not Shoal; use "
+				       "--ship-files=false to mount the nodes' own paths",
 				       name);
 		if (rc == 0 && !view.stored) {
 			(void)fprintf(c->out, "Uploading %s\n", name);

@@ -111,9 +111,6 @@ int cli_backup_enable(struct cli *c, const struct flags *f)
 			      "Keep the password outside the swarm: nothing can be rebuilt without "
 			      "it.\n",
 			      v.r.repository.location);
-	if (rc == 0 && flag_true(f, "append-only") && !repository_is_append_only(&v.r))
-		rc = err_set(&e, -EINVAL,
-			     "the manager's version of Shoal ignores --append-only; upgrade it");
 	if (rc == 0 && repository_is_append_only(&v.r))
 		(void)fputs("It is append-only, so its owner has to remove old snapshots.\n",
 			    c->out);

@@ -68,9 +68,6 @@ int rebuild_images_print(struct cli *c, const struct rebuild_report *r, bool dry
 			strs_add(&lacking, label);
 		}
 	}
-	/* An older daemon loads no images, and reports only their names. */
-	for (size_t i = 0; !r->needed.n && i < r->images.n; i++)
-		strs_add(&lacking, r->images.v[i]);
 	report_names(c, "The repository lacks these images from no registry: ", &lacking);
 	if (lacking.n || status)
 		(void)fputs(

@@ -173,7 +173,6 @@ int cli_backup_rebuild(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	int status = 0;
 
-	/* An older daemon would ignore a parameter, and write to the repository. */
 	restore_path(flag_true(f, "rehearse") ? "/backup/rehearse" : "/backup/rebuild", f, &path);
 	path_query(&path, "restoredState", "1");
 	if (flag_text(f, "snapshot"))

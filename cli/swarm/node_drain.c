@@ -217,8 +217,6 @@ static const struct slot_standby *stopped_standby(const struct drain *d, const s
 /* Returns why the last copy is not making progress, or NULL. */
 static const char *last_copy_obstacle(const struct drain *d, const struct slot_standby *s)
 {
-	if (s->last_copy == LAST_COPY_UNAVAILABLE)
-		return "the node or a manager runs an older version of Shoal";
 	return d->node.status.state == NODE_DOWN ? "the node is down" : s->error;
 }
 
@@ -281,7 +279,7 @@ static int dns_records_poll(struct drain *d, const char *name, struct err *e)
 	if (d->node.status.state == NODE_DOWN)
 		return 0;
 	rc = proxy_fetch(d->c, "/proxy/nodes", &nodes, e);
-	if (rc < 0) /* the manager may be too old for the proxy */
+	if (rc < 0) /* dockerd has no proxy */
 		return rc == -ENOSYS || refusal_is_not_found(d->c, e) ? 0 : rc;
 	for (size_t i = 0; i < json_array_size(nodes); i++)
 		if (str_same(view_text(json_array_get(nodes, i), "ID"), d->node.o.id))
@@ -440,9 +438,7 @@ int cli_node_drain(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = drain_poll(&d, false, &e);
 	if (rc == 0 && !keeps && !d.node.drain_starts_first)
-		cli_message(c,
-			    "warning: this manager's version replaces tasks in each service's own "
-			    "order; upgrade all managers");
+		cli_message(c, "warning: this daemon replaces tasks in each service's own order");
 	if (rc == 0 && flag_true(f, "detach"))
 		(void)fprintf(c->out, "%s\n", f->args[0]);
 	else if (rc == 0)

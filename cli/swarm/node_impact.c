@@ -15,7 +15,6 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
-#include "cli/refusal.h"
 #include "cli/text.h"
 #include "model/wire/impact.h"
 
@@ -280,10 +279,6 @@ static int report_get(struct cli *c, const char *node, struct impact_report *ret
 	}
 	if (rc == 0)
 		rc = call_get(c, buf_text(&path), &impact_report_table, ret, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(e, rc,
-			       "this daemon cannot predict the loss of a node: upgrade it, or use "
-			       "another manager");
 	return rc;
 }
 

@@ -8,7 +8,6 @@
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/format/listing.h"
-#include "cli/refusal.h"
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/value/identity.h"
@@ -71,15 +70,6 @@ static int person_by_name(const void *a, const void *b)
 		      view_text(*(const json_t *const *)b, "Name"));
 }
 
-static int person_fail(struct cli *c, struct err *e)
-{
-	if (refusal_is(c, e, REFUSAL_NO_ROUTE))
-		(void)err_set(e, -ENOSYS,
-			      "this daemon's version of Shoal does not list or remove people: "
-			      "upgrade all managers first, or use `shoal token rm`");
-	return cli_fail(c, e);
-}
-
 int cli_person_ls(struct cli *c, const struct flags *f)
 {
 	LIST_OF(const json_t *) sorted = {0};
@@ -91,7 +81,7 @@ int cli_person_ls(struct cli *c, const struct flags *f)
 
 	path_add(&path, "/people");
 	if (call_json(c, buf_text(&path), 0, &people, &e) < 0)
-		return person_fail(c, &e);
+		return cli_fail(c, &e);
 	for (size_t i = 0; i < json_array_size(people); i++)
 		*LIST_ADD(&sorted) = json_array_get(people, i);
 	if (sorted.n)
@@ -115,7 +105,7 @@ int cli_person_rm(struct cli *c, const struct flags *f)
 
 		path_add(&path, "/people/%", f->args[i]);
 		if (call_warned(c, "DELETE", buf_text(&path), NULL, &e) < 0)
-			status = person_fail(c, &e);
+			status = cli_fail(c, &e);
 		else
 			(void)fprintf(c->out, "%s\n", f->args[i]);
 	}

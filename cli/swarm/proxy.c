@@ -112,18 +112,6 @@ static int setting_add(const struct setting *s, const struct flags *f, json_t *t
 	return 0;
 }
 
-/* An older daemon would ignore the members that are as new as Frontend. */
-static int daemon_check(struct cli *c, struct err *e)
-{
-	json_auto_t *spec = NULL;
-
-	if (proxy_fetch(c, "/proxy", &spec, e) < 0)
-		return e->code;
-	if (!json_object_get(spec, "Frontend"))
-		return err_set(e, -ENOTSUP, "the daemon is too old for these flags; upgrade it");
-	return 0;
-}
-
 static int settings_send(struct cli *c, const struct flags *f, struct err *e)
 {
 	json_t *acme = json_object(), *front = json_object();
@@ -140,8 +128,6 @@ static int settings_send(struct cli *c, const struct flags *f, struct err *e)
 		if (flag_is_set(f, front_settings[i].flag) &&
 		    setting_add(&front_settings[i], f, front, e) < 0)
 			return e->code;
-	if ((json_object_size(front) || json_object_get(acme, "DNS")) && daemon_check(c, e) < 0)
-		return e->code;
 	path_add(&path, "/proxy");
 	return call_post_json(c, buf_text(&path), body, NULL, e);
 }
@@ -187,9 +173,6 @@ static void node_report(FILE *out, const json_t *node)
 
 	if (strcmp(state, "down") == 0)
 		why = "the node is down; the proxy starts when it returns";
-	else if (strcmp(state, "unsupported") == 0)
-		why = "its version of Shoal has no proxy, or lacks a setting; run `shoal node "
-		      "upgrade`";
 	else if (strcmp(state, "starting") == 0)
 		why = "the proxy has not started yet; see the daemon's log";
 	if (!*why)
@@ -317,34 +300,6 @@ static void records_report(FILE *out, const json_t *before, const json_t *spec)
 				zone);
 }
 
-static bool list_is_ignored(const struct flags *f, const char *flag, const json_t *stored)
-{
-	STRS_EACH (item, flag_list(f, flag))
-		if (*item && !json_array_size(stored))
-			return true;
-	return false;
-}
-
-/* A daemon that has Frontend may still be too old for these members, and ignores them. */
-static int members_check(const struct flags *f, const json_t *spec, struct err *e)
-{
-	const char *flag = NULL;
-
-	if (list_is_ignored(f, "trusted-service", view_at(spec, "Frontend.TrustedServices")))
-		flag = "trusted-service";
-	else if (list_is_ignored(f, "dns-records", view_at(spec, "DNSRecords")))
-		flag = "dns-records";
-	else if (flag_is_set(f, "dns-ttl") && flag_get(f, "dns-ttl")->number &&
-		 !view_at(spec, "DNSTTL"))
-		flag = "dns-ttl";
-	if (!flag)
-		return 0;
-	return err_set(
-		e, -ENOTSUP,
-		"the other settings are saved, but the daemon is too old for --%s; upgrade it",
-		flag);
-}
-
 int cli_proxy_enable(struct cli *c, const struct flags *f)
 {
 	json_auto_t *before = NULL, *spec = NULL;
@@ -352,8 +307,7 @@ int cli_proxy_enable(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 
 	if ((flag_is_set(f, "dns-records") && proxy_fetch(c, "/proxy", &before, &e) < 0) ||
-	    settings_send(c, f, &e) < 0 || proxy_fetch(c, "/proxy", &spec, &e) < 0 ||
-	    members_check(f, spec, &e) < 0)
+	    settings_send(c, f, &e) < 0 || proxy_fetch(c, "/proxy", &spec, &e) < 0)
 		return cli_fail(c, &e);
 	records_report(c->out, before, spec);
 	issuer_report(c->out, spec);

@@ -9,7 +9,6 @@
 #include "cli/format/template.h"
 #include "cli/json_lines.h"
 #include "cli/message.h"
-#include "cli/refusal.h"
 #include "cli/service/removal_note.h"
 #include "cli/text.h"
 #include "cli/views.h"
@@ -81,12 +80,8 @@ int cli_proxy_logs(struct cli *c, const struct flags *f)
 		path_query(&path, "tail", flag_text(f, "tail"));
 	if (path_time(&path, f, "since", &e) < 0 || path_time(&path, f, "until", &e) < 0)
 		return cli_fail(c, &e);
-	if (json_lines_get(c, buf_text(&path), access_print, &sink, &e) < 0) {
-		if (refusal_is(c, &e, REFUSAL_NO_ROUTE))
-			(void)err_set(&e, -ENOSYS,
-				      "this manager is too old to have an access log; upgrade it");
+	if (json_lines_get(c, buf_text(&path), access_print, &sink, &e) < 0)
 		return cli_fail(c, &e);
-	}
 	if (f->n_args && flag_true(f, "follow"))
 		service_removal_note(c, f->args[0], f->args[0]);
 	if (sink.incomplete)

@@ -9,7 +9,6 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/refusal.h"
 #include "cli/text.h"
 #include "model/problem/problem.h"
 
@@ -48,17 +47,11 @@ static void problems_print(FILE *out, const struct problem_list *l)
 static int problems_get(struct cli *c, const char *service, struct problem_list *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
-	int rc;
 
 	path_add(&path, "/problems");
 	if (service)
 		path_query(&path, "service", service);
-	rc = call_get(c, buf_text(&path), &problem_list_table, ret, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(
-			e, rc,
-			"this daemon cannot list problems: upgrade it, or use another manager");
-	return rc;
+	return call_get(c, buf_text(&path), &problem_list_table, ret, e);
 }
 
 /* The ID of a problem starts with its code, and contains the IDs of the nodes that it concerns. */

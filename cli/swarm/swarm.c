@@ -197,7 +197,7 @@ static void publish_default_warn(struct cli *c, const char *value)
 	free(on.v);
 }
 
-/* A daemon of an earlier release drops the field, which would leave the ports open. */
+/* dockerd drops the field, which would leave the ports open. */
 static int publish_default_confirm(struct cli *c, const struct flags *f, struct err *e)
 {
 	json_auto_t *swarm = NULL;
@@ -207,10 +207,9 @@ static int publish_default_confirm(struct cli *c, const struct flags *f, struct 
 	if (swarm_read(c, &swarm, e) < 0)
 		return e->code;
 	if (!view_at(swarm, "Spec.ServiceDefaults.PublishOn"))
-		return err_set(e, -ENOSYS,
-			       "the daemon has ignored --default-publish-on: upgrade all nodes, "
-			       "and set it "
-			       "with `shoal swarm update`");
+		return err_set(
+			e, -ENOSYS,
+			"the daemon has ignored --default-publish-on, because it is not Shoal");
 	publish_default_warn(c, flag_text(f, "default-publish-on"));
 	return 0;
 }
@@ -229,9 +228,8 @@ static int encryption_set(struct cli *c, bool on, struct err *e)
 	rc = call_send(c, on ? "POST" : "DELETE", buf_text(&path), NULL, &answer, e);
 	if (rc == -ENOENT)
 		return err_set(e, -ENOSYS,
-			       "the daemon does not support --encrypt, so traffic between nodes is "
-			       "not encrypted: upgrade all nodes, and run `shoal swarm update "
-			       "--encrypt`");
+			       "the daemon is not Shoal, and does not support --encrypt, so "
+			       "traffic between nodes is not encrypted");
 	if (rc < 0 || call_answer_json(&answer, 0, &result, e) < 0)
 		return e->code;
 	nodes = view_number(result, "Nodes");

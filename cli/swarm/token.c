@@ -264,11 +264,6 @@ static int tokens_get(struct cli *c, const struct flags *f, struct token_list *r
 	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, e) < 0 ||
 	    call_get(c, buf_text(&path), &token_list_table, ret, e) < 0)
 		return e->code;
-	LIST_EACH (t, &ret->list)
-		if (person_filter_check(f, t->person ? t->person : t->creator, e) < 0) {
-			table_done(&token_list_table, ret);
-			return e->code;
-		}
 	return 0;
 }
 

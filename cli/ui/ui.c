@@ -11,29 +11,22 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/message.h"
-#include "cli/refusal.h"
 #include "cli/ui/loopback.h"
 #include "cli/ui/ui_server.h"
 
 /* Fails early, with the daemon's reason, instead of opening a page that can show nothing. */
 static int ui_daemon_check(struct cli *c, struct err *e)
 {
-	auto_buf self = CALL_PATH, problems = CALL_PATH, swarm = CALL_PATH;
+	auto_buf self = CALL_PATH, problems = CALL_PATH;
 	int rc;
 
 	path_add(&self, "/access/self");
 	path_add(&problems, "/problems");
-	path_add(&swarm, "/swarm");
 	rc = call_do(c, "GET", buf_text(&self), NULL, e);
-	if (rc < 0 && refusal_is(c, e, REFUSAL_NO_ROUTE))
-		return err_set(e, rc,
-			       "the daemon at %s has no web UI: upgrade it, or use another manager",
-			       c->endpoint->url);
 	if (rc < 0)
 		return rc;
-	/* This succeeds without a quorum, which the page then explains. Older daemons lack it. */
-	rc = call_do(c, "GET", buf_text(&problems), NULL, e);
-	return rc == -ENOENT ? call_do(c, "GET", buf_text(&swarm), NULL, e) : rc;
+	/* This succeeds without a quorum, which the page then explains. */
+	return call_do(c, "GET", buf_text(&problems), NULL, e);
 }
 
 /* Replaces the login link and prints it. */

@@ -964,15 +964,13 @@ paths:
         - name: from
           in: query
           description: |
-            The `SERVICE[.SLOT]` whose snapshot to use. It need not exist. A scoped token needs its stack too. An older
-            daemon ignores this parameter, like `kept`.
+            The `SERVICE[.SLOT]` whose snapshot to use. It need not exist. A scoped token needs its stack too.
           schema: {type: string}
         - name: kept
           in: query
           description: |
             A kept volume, such as `data.diverged-TIME`, to copy in place of a snapshot. The slot's other volumes need
-            kept ones of the same kind and time. An older daemon ignores this parameter but refuses `dry-run`, so send
-            a dry run first.
+            kept ones of the same kind and time.
           schema: {type: string}
         - name: node
           in: query
@@ -1419,7 +1417,7 @@ paths:
     get:
       operationId: NodeDataUsage
       summary: Measure a node's containers, images and volumes
-      description: The status is 503 if the node is down or does not respond, and 501 if its version is too old.
+      description: The status is 503 if the node is down or does not respond.
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}}
         - name: type
@@ -1471,7 +1469,7 @@ paths:
     get:
       operationId: NodeVolumeList
       summary: List a node's volumes
-      description: The status is 503 if the node is down or does not respond, and 501 if its version is too old.
+      description: The status is 503 if the node is down or does not respond.
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}}
         - {name: filters, in: query, schema: {type: string}, description: As for `GET /volumes`.}
@@ -3698,7 +3696,7 @@ components:
       properties:
         ID: {type: string}
         Hostname: {type: string}
-        State: {type: string, enum: [starting, running, port-busy, missing, failing, down, unsupported]}
+        State: {type: string, enum: [starting, running, port-busy, missing, failing, down]}
         Serving: {type: boolean, description: The node cannot apply a change and still listens as before. `Error` says where.}
         Error: {type: string, description: Hidden from tokens that are limited to stacks.}
         Warning: {type: string, description: "What the node's HAProxy cannot do, or an unsafe setting."}

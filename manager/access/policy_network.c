@@ -12,12 +12,12 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/template/template.h"
 #include "manager/access/policy_impl.h"
 #include "manager/store/store_index.h"
 #include "model/service/placeholder.h"
 #include "model/swarm/encryption.h"
 #include "model/swarm/registration.h"
-#include "model/service/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/labels.h"
 
@@ -74,6 +74,19 @@ static bool dns_name_is_free(const struct policy *p, const char *name)
 	       !name_is_taken(p, first) && !(name[strlen(first)] && name_is_taken(p, name));
 }
 
+/* Returns whether a template has conditions or functions, or prints a whole struct. */
+static bool placeholders_are_computed(const char *text)
+{
+	static const char *const structs[] = {".", ".Service", ".Node", ".Node.Platform", ".Task"};
+	CLEANUP(strs_done) struct strs fields = {0};
+	int syntax = strstr(text, "{{") ? template_describe(text, &fields, NULL) : -1;
+
+	for (size_t i = 0; syntax >= 0 && i < ARRAY_LEN(structs); i++)
+		if (strs_has(&fields, structs[i]))
+			return true;
+	return syntax == TEMPLATE_CONDITIONS || syntax == TEMPLATE_FULL;
+}
+
 /* A template with labels, conditions or functions could spell any name that is taken. */
 static bool hostname_is_free(const struct policy *p, const char *name)
 {
@@ -82,7 +95,7 @@ static bool hostname_is_free(const struct policy *p, const char *name)
 
 	if (strncmp(name, task, strlen(task)) == 0)
 		return true;
-	if (template_text_level(name) || placeholders_use_labels(name))
+	if (placeholders_are_computed(name) || placeholders_use_labels(name))
 		return false;
 	if (strncmp(name, service, strlen(service)) == 0)
 		expanded = xasprintf("%s%s", p->name, name + strlen(service));

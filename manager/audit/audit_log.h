@@ -2,8 +2,7 @@
  * The replicated audit log: records as objects in the store.
  *
  * Each class of records has a quota. The batch that adds records also deletes those that they
- * displace, so the log needs no controller. Managers of older versions preserve the records as
- * objects of an unknown kind, so it needs no feature level either. These functions are pure.
+ * displace, so the log needs no controller.  These functions are pure.
  */
 #pragma once
 

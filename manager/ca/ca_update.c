@@ -133,21 +133,6 @@ static void update_ran(struct world_work *w)
 		update_end(u);
 }
 
-/* The leader checks this too, but an older leader would refuse without saying what to upgrade. */
-static int leader_check(struct manager *m, struct err *e)
-{
-	const char *id = manager_leader(m);
-	const struct node *n = id ? store_node(manager_store(m), id) : NULL;
-
-	if (!n || manager_is_leading(m) || n->description.feature_level >= FEATURE_KEY_ROTATION)
-		return 0;
-	return err_set(
-		e, -EINVAL,
-		"changing the swarm's CA requires a newer version of Shoal than manager %.64s "
-		"(%s) runs: upgrade all nodes first",
-		str_or_empty(n->description.hostname), id);
-}
-
 struct ca_update *ca_update_begin(struct manager *m, const struct ca_settings *wanted,
 				  ca_updated done, void *arg)
 {
@@ -166,7 +151,6 @@ struct ca_update *ca_update_begin(struct manager *m, const struct ca_settings *w
 	table_done(&ca_settings_table, &u->cluster->spec.ca);
 	ca_settings_merge(&old->spec.ca, wanted, &u->cluster->spec.ca);
 	u->force = u->cluster->spec.ca.force_rotate != old->spec.ca.force_rotate;
-	(void)leader_check(m, &u->err);
 	world_work(&u->world, &u->work);
 	return u;
 }

@@ -267,7 +267,6 @@ int rotate_first(struct cluster *c, int64_t now_ns, struct err *e)
 		rc = root_install(c, &ca, e);
 	if (rc < 0 || (!ca_settings_want_root(&c->spec.ca) && !c->spec.ca.external))
 		return rc;
-	c->feature_level = MAX_OF(c->feature_level, FEATURE_KEY_ROTATION);
 	rc = rotate_plan(c, false, now_ns, e);
 	return rc == 0 && supplied ? rotate_check(c, now_ns, e) : rc;
 }

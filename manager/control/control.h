@@ -186,7 +186,7 @@ struct control_request {
 	struct oidc_rule_spec *oidc;   /* OIDC_SET */
 	char *snapshot;                /* SLOT_RESTORE: restic's full ID */
 	int64_t taken;                 /* SLOT_RESTORE: the snapshot's time */
-	uint64_t sequence;             /* SLOT_RESTORE: its number; an older leader uses `taken` */
+	uint64_t sequence;             /* SLOT_RESTORE: its number */
 	char *kept;                    /* SLOT_RESTORE: a kept volume, in place of `snapshot` */
 	struct restore_source
 		*source; /* SLOT_RESTORE: the snapshot's tags; NULL if a manager is old */
@@ -260,15 +260,6 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 
 /* Returns the error that control_feature_need() would return, without raising the level. */
 int control_feature_check(const struct store *s, uint32_t level, const char *what, struct err *e);
-/* The names of features in such an error. */
-#define CONTROL_STACK_FEATURE "changing a stack in one request"
-#define CONTROL_GUARD_FEATURE "a rollback on failure"
-#define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
-#define CONTROL_SLOT_DATA_FEATURE "moving or backing up volumes"
-#define CONTROL_PASSWORD_FEATURE "changing the password of the backup repository"
-#define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
-#define CONTROL_FROM_FEATURE "restoring another service's snapshot"
-#define CONTROL_KEPT_FEATURE "restoring a kept volume"
 
 /*
  * Builds a restore or failover on any manager, and discards its changes. It fills the zeroed `ret`,
@@ -293,7 +284,6 @@ int control_slot_restore(struct control *c, const struct control_request *r, str
 int control_slot_failover(struct control *c, const struct control_request *r, struct err *e);
 int control_slot_backup(struct control *c, const struct control_request *r, struct err *e);
 int control_slot_verify(struct control *c, const struct control_request *r, struct err *e);
-#define CONTROL_VERIFICATION_FEATURE "verifying a backup"
 int control_slot_cancel(struct control *c, const struct control_request *r, struct err *e);
 int control_volume_results(struct control *c, const struct control_request *r, struct err *e);
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e);

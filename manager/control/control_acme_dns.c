@@ -5,7 +5,6 @@
 #include "base/str.h"
 #include "manager/control/control_route.h"
 #include "manager/rules/dns_zones.h"
-#include "model/value/features.h"
 
 int control_acme_dns_prepare(struct control *c, struct acme_settings *a, struct err *e)
 {
@@ -14,9 +13,7 @@ int control_acme_dns_prepare(struct control *c, struct acme_settings *a, struct 
 	if (!a->email && str_same(a->directory, ACME_DIRECTORY_DEFAULT))
 		return err_set(e, -EINVAL,
 			       "--acme-dns needs a CA: add --acme-email or --acme-directory");
-	if (dns_zones_prepare(c->view, &a->dns, false, e) < 0)
-		return e->code;
-	return control_feature_need(c, FEATURE_DNS_CHALLENGE, ACME_DNS_FEATURE, e);
+	return dns_zones_prepare(c->view, &a->dns, false, e);
 }
 
 int control_dns_records_prepare(struct control *c, struct proxy_settings *p, struct err *e)
@@ -26,7 +23,5 @@ int control_dns_records_prepare(struct control *c, struct proxy_settings *p, str
 	if (p->dns_ttl_s > LIMIT_DNS_ZONE_TTL_S)
 		return err_set(e, -EINVAL, "--dns-ttl can be at most %u seconds",
 			       LIMIT_DNS_ZONE_TTL_S);
-	if (dns_zones_prepare(c->view, &p->dns_records, true, e) < 0)
-		return e->code;
-	return control_feature_need(c, FEATURE_DNS_RECORDS, DNS_RECORDS_FEATURE, e);
+	return dns_zones_prepare(c->view, &p->dns_records, true, e);
 }

@@ -296,7 +296,7 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 		n->host = r->host;
 		n->foreign = false;
 	}
-	if (!n->number && n->description.feature_level >= FEATURE_NETWORKING)
+	if (!n->number)
 		n->number = node_number_choose(c->view);
 	node_cert_shown(n, &r->held_key);
 	if (table_equal(&node_table, old, n))

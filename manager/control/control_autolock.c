@@ -18,9 +18,6 @@ static void key_clear(struct cluster *cluster)
 int control_autolock_update(struct control *c, const struct control_request *r,
 			    struct cluster *cluster, struct err *e)
 {
-	struct control raising = *c;
-	int rc;
-
 	if (!cluster->spec.encryption.auto_lock) {
 		if (r->rotate_unlock_key)
 			return err_set(
@@ -32,10 +29,6 @@ int control_autolock_update(struct control *c, const struct control_request *r,
 	}
 	if (cluster->unlock_key.n && !r->rotate_unlock_key)
 		return 0;
-	raising.raised = cluster; /* a request may change an object only once */
-	rc = control_feature_need(&raising, FEATURE_KEY_ROTATION, "autolock", e);
-	if (rc < 0)
-		return rc;
 	if (r->unlock_key.n != UNLOCK_KEY_LEN)
 		return err_set(e, -EINVAL, "the request to turn on autolock has no unlock key");
 	key_clear(cluster);

@@ -7,7 +7,6 @@
 #include "base/crypt/secret_memory.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "manager/rules/node_level.h"
 #include "manager/control/control_autolock.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/task_defaults.h"
@@ -97,18 +96,10 @@ static int cluster_ca_update(const struct control *c, const struct control_reque
 			     struct cluster *cluster, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
-	struct control raising = *c;
 	const struct bytes *key;
 
 	if (!ca_settings_change_ca(&old->spec.ca, &r->cluster->ca))
 		return 0;
-	/* A node that does not store the next root would be locked out by the rotation. */
-	if (r->ca && r->ca->rotation && !old->rotation &&
-	    nodes_level_check(c->view, FEATURE_KEY_ROTATION, "root rotation", e) < 0)
-		return -EINVAL;
-	raising.raised = cluster; /* a request may change an object only once */
-	if (control_feature_need(&raising, FEATURE_KEY_ROTATION, "changing the swarm's CA", e) < 0)
-		return -EINVAL;
 	if (!r->ca || r->ca->base != old->o.version.index)
 		return err_set(
 			e, -ESTALE,
@@ -120,40 +111,6 @@ static int cluster_ca_update(const struct control *c, const struct control_reque
 	table_free(&root_rotation_table, cluster->rotation);
 	cluster->rotation = table_dup(&root_rotation_table, r->ca->rotation);
 	return 0;
-}
-
-/* An older leader would ignore the deadline. */
-static int progress_deadline_check(const struct control *c, struct cluster *cluster, struct err *e)
-{
-	const int64_t *old = store_cluster(c->view)->spec.orchestration.progress_deadline;
-	const int64_t *now = cluster->spec.orchestration.progress_deadline;
-	struct control raising = *c;
-
-	if (!now || !*now || (old && *old == *now))
-		return 0;
-	raising.raised = cluster;
-	return control_feature_need(&raising, FEATURE_DEPLOYMENTS, "the progress deadline", e);
-}
-
-/*
- * Each manager applies the default to what it sends its agents, so all of them must know it. An
- * older worker would close the other ports of a service whose label names some.
- */
-static int publish_default_update(const struct control *c, struct cluster *cluster, struct err *e)
-{
-	const char *now = publish_default(&cluster->spec);
-	struct control raising = *c;
-
-	if (!now)
-		table_free(&service_defaults_table, TAKE_PTR(cluster->spec.service_defaults));
-	if (publish_default_check(&cluster->spec, e) < 0)
-		return -EINVAL;
-	if (!now || publish_default(&store_cluster(c->view)->spec))
-		return 0;
-	if (nodes_level_check(c->view, FEATURE_PUBLISH_ON, PUBLISH_DEFAULT_FEATURE, e) < 0)
-		return -EINVAL;
-	raising.raised = cluster;
-	return control_feature_need(&raising, FEATURE_PUBLISH_ON, PUBLISH_DEFAULT_FEATURE, e);
 }
 
 static int standby_default_update(const struct control *c, struct cluster *cluster, struct err *e)
@@ -190,10 +147,10 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 		strmap_done(&cluster->spec.labels);
 	if (rc == 0 && r->cluster)
 		rc = cluster_ca_update(c, r, cluster, e);
+	if (!publish_default(&cluster->spec))
+		table_free(&service_defaults_table, TAKE_PTR(cluster->spec.service_defaults));
 	if (rc == 0)
-		rc = progress_deadline_check(c, cluster, e);
-	if (rc == 0)
-		rc = publish_default_update(c, cluster, e);
+		rc = publish_default_check(&cluster->spec, e);
 	if (rc == 0)
 		rc = standby_default_update(c, cluster, e);
 	if (rc == 0)

@@ -24,8 +24,6 @@ int control_dns_zone_result(struct control *c, const struct control_request *r, 
 			changes_delete(c->out, old);
 		return 0;
 	}
-	if (control_feature_need(c, FEATURE_DNS_RECORDS, "--dns-records", e) < 0)
-		return e->code;
 	z = old ? object_clone(old) : object_new(KIND_DNS_ZONE, id, c->now_ns);
 	table_done(&dns_zone_status_table, &z->status);
 	table_copy(&dns_zone_status_table, &z->status, r->dns_zone);

@@ -121,7 +121,7 @@ static int follow_check(struct control *c, const struct stack_follow *f, struct 
 	if (!store_follow(c->view, f->o.id) && access_is_scoped(c->token) &&
 	    follow_share_check(c, e) < 0)
 		return e->code;
-	return control_feature_need(c, FEATURE_FOLLOW, FOLLOW_FEATURE, e);
+	return 0;
 }
 
 /*
@@ -188,13 +188,6 @@ static void author_set(struct stack_follow *f, const struct caller *requester)
 	f->author = commit_author(&f->caller, requester);
 }
 
-/* Records who has asked for the next commit. An older leader would keep that name for good. */
-static void requester_set(struct control *c, struct stack_follow *f, const struct caller *requester)
-{
-	if (control_feature_check(c->view, FEATURE_PEOPLE, "", NULL) == 0)
-		author_set(f, requester);
-}
-
 /*
  * Validates and stores `f`, the new version of `old`, which may be NULL. It takes `f`. If `owner`
  * is set, the settings are checked against that caller, whose rights the commits then have.
@@ -211,9 +204,7 @@ static int follow_store(struct control *c, const struct stack_follow *old, struc
 		table_done(&caller_table, &f->caller);
 		table_copy(&caller_table, &f->caller, &kept);
 	}
-	if (follow_check(c, f, e) < 0 ||
-	    (follow_settings_are_used(&f->spec) &&
-	     control_feature_need(c, FEATURE_FOLLOW_SETUP, FOLLOW_SETTINGS_FEATURE, e) < 0)) {
+	if (follow_check(c, f, e) < 0) {
 		object_free(&f->o);
 		return e->code;
 	}
@@ -310,8 +301,7 @@ static int follow_update(struct control *c, const struct stack_follow *old,
 	const struct follow_update *u = r->follow_update;
 	struct stack_follow *f;
 
-	if (update_right_check(c, old, u, e) < 0 ||
-	    control_feature_need(c, FEATURE_FOLLOW_SETUP, FOLLOW_UPDATE_FEATURE, e) < 0)
+	if (update_right_check(c, old, u, e) < 0)
 		return e->code;
 	f = object_clone(&old->o);
 	if (follow_update_apply(u, &f->spec, e) < 0) {
@@ -327,7 +317,7 @@ static int follow_update(struct control *c, const struct stack_follow *old,
 			f->o.id);
 	} else if (u->take_over || u->expires || follow_input_differs(&old->spec, &f->spec)) {
 		follow_renew(f, false);
-		requester_set(c, f, r->caller);
+		author_set(f, r->caller);
 	}
 	if (u->expires || u->expire_volumes)
 		stack_expiry_adjust(c, f->o.id, &f->spec);
@@ -362,7 +352,7 @@ int control_follow_retry(struct control *c, const struct control_request *r, str
 			       r->id, old->suspended, r->id);
 	f = object_clone(&old->o);
 	follow_renew(f, true);
-	requester_set(c, f, r->caller);
+	author_set(f, r->caller);
 	changes_update(c->out, &old->o, &f->o, c->now_ns);
 	return 0;
 }

@@ -13,7 +13,6 @@
 #include "model/oidc/person.h"
 #include "model/oidc/provider.h"
 #include "model/swarm/author.h"
-#include "model/value/features.h"
 #include "model/value/identity.h"
 
 #define NAME_DIGITS 5 /* of the ID; the longest name of a rule leaves room for no more */
@@ -35,16 +34,12 @@ void control_follow_token_delete(struct control *c, const struct stack_follow *f
 		changes_delete(c->out, &t->o);
 }
 
-/* An older leader would count the token as a sign-in, and revoke it. */
 static bool caller_gets_token(struct control *c)
 {
 	const struct oidc_rule *rule = (const struct oidc_rule *)store_get(
 		c->view, KIND_OIDC_RULE, c->token ? str_or_empty(c->token->rule) : "");
-	struct err unavailable = ERR_INIT;
 
-	return rule && oidc_rule_is_for_people(&rule->spec) &&
-	       control_feature_need(c, FEATURE_FOLLOW_SETUP, FOLLOW_SETTINGS_FEATURE,
-				    &unavailable) == 0;
+	return rule && oidc_rule_is_for_people(&rule->spec);
 }
 
 static void owner_token_set(struct caller *owner, const struct access_token *t)

@@ -118,7 +118,7 @@ static void pin_replace_tasks(struct control *c, const struct service *old,
 					    .now_ns = c->now_ns};
 
 	spec.task.image_revision = service_image_revision_next(c->view, s);
-	control_isolation_check_apply(c, t, &spec.task);
+	control_isolation_check_apply(t, &spec.task);
 	service_spec_change(s, &spec, c->view, c->now_ns, c->out);
 	service_history_record(c->view, old, s, &cause, c->out);
 	if (t->image_check) /* the update is a part of the request that asked for the check */
@@ -165,13 +165,9 @@ int control_image_follow(struct control *c, const struct control_request *r, str
 {
 	const struct service *old = store_service(c->view, str_or_empty(r->id));
 	struct service *s;
-	int rc;
 
 	if (!old || old->o.version.index != r->version)
 		return err_set(e, -ESTALE, "service %s has changed meanwhile", str_or_empty(r->id));
-	rc = control_feature_need(c, FEATURE_FOLLOW, "following a tag", e);
-	if (rc < 0)
-		return rc;
 	s = object_clone(&old->o);
 	table_free(&image_follow_table, s->follow);
 	s->follow = table_dup(&image_follow_table, r->image_follow);

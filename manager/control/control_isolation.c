@@ -6,20 +6,12 @@
 #include "manager/access/policy.h"
 #include "model/swarm/service.h"
 
-#define FEATURE_NAME "isolating a service without networks"
-
 /* `bridged` is set if the tasks that `spec` continues or restores ran on "bridge". */
 static void isolation_decide(struct control *c, const struct service_spec *old, bool bridged,
 			     struct service_spec *spec)
 {
-	struct err why = ERR_INIT;
 	bool isolated = policy_isolates(c->token, old, spec);
 
-	if (isolated && control_feature_need(c, FEATURE_ISOLATED_TASKS, FEATURE_NAME, &why) < 0) {
-		isolated = false;
-		(void)err_wrap(&why, "the tasks of %s join the network bridge", spec->name);
-		strs_add(&c->answer->warnings, why.msg);
-	}
 	if (isolated != spec->task.isolated)
 		spec->task.was_bridged = isolated && bridged;
 	spec->task.isolated = isolated;
@@ -46,10 +38,8 @@ void control_isolation_check_begin(struct control *c, const struct service_spec 
 			    (!spec->task.isolated && policy_isolates(c->token, NULL, spec));
 }
 
-void control_isolation_check_apply(struct control *c, const struct template *t,
-				   struct task_spec *spec)
+void control_isolation_check_apply(const struct template *t, struct task_spec *spec)
 {
-	if (t->check_isolates && !spec->isolated &&
-	    control_feature_need(c, FEATURE_ISOLATED_TASKS, FEATURE_NAME, NULL) == 0)
+	if (t->check_isolates && !spec->isolated)
 		spec->isolated = spec->was_bridged = true;
 }

@@ -2,9 +2,8 @@
  * Keeping the tasks of scoped tokens off the network "bridge".
  *
  * A task without networks joins "bridge", where it reaches every other member. A scoped token needs
- * a grant for that, so without one the leader sets task_spec.isolated. Nodes before
- * FEATURE_ISOLATED_TASKS ignore that field. They get such tasks only if the service ran on "bridge"
- * before (task_spec.was_bridged), so that an upgrade stops none.
+ * a grant for that, so without one the leader sets task_spec.isolated. If the service
+ * ran on "bridge" before, it also sets task_spec.was_bridged, as release 0.4.0 does.
  */
 #pragma once
 
@@ -26,5 +25,4 @@ void control_isolation_roll_back(struct control *c, const struct service_spec *c
  */
 void control_isolation_check_begin(struct control *c, const struct service_spec *spec,
 				   struct template *t);
-void control_isolation_check_apply(struct control *c, const struct template *t,
-				   struct task_spec *spec);
+void control_isolation_check_apply(const struct template *t, struct task_spec *spec);

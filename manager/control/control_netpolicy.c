@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/rules/ingress.h"
-#include "manager/rules/node_level.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
@@ -155,20 +154,6 @@ void control_netpolicy_peers_warn(const struct store *view, const struct access_
 
 /* ---- The whole policy ---- */
 
-/* An older node would reject the whole label, and drop all connections. */
-static int relative_peers_check(struct control *c, const struct service_spec *old,
-				const struct service_spec *spec, struct err *e)
-{
-	static const char what[] = "a policy rule that begins with ./";
-
-	if (service_policy_level(spec) < FEATURE_RELATIVE_PEERS ||
-	    (old && service_policy_level(old) >= FEATURE_RELATIVE_PEERS))
-		return 0;
-	if (nodes_level_check(c->view, FEATURE_RELATIVE_PEERS, what, e) < 0)
-		return -EINVAL;
-	return control_feature_need(c, FEATURE_RELATIVE_PEERS, what, e);
-}
-
 static void closed_ports_warn(struct control *c, const struct service_spec *spec,
 			      const struct netpolicy_rules *rules)
 {
@@ -242,5 +227,5 @@ int control_netpolicy_check(struct control *c, const struct service_spec *old,
 			"running tasks keep CAP_NET_RAW, with which they can bypass " ALLOW_TO_LABEL
 			"; replace them with `shoal service update --force %s`",
 			spec->name);
-	return relative_peers_check(c, old, spec, e);
+	return 0;
 }

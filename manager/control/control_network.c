@@ -116,17 +116,6 @@ int control_network_create(struct control *c, const struct control_request *r, s
 		return rc;
 	if (store_named(c->view, KIND_NETWORK, r->network->name))
 		return err_set(e, -EEXIST, "network with name %s already exists", r->network->name);
-	if (r->network->ingress)
-		rc = control_feature_need(c, FEATURE_INGRESS, "an ingress network", e);
-	else if (local)
-		rc = control_feature_need(c, FEATURE_NETWORKING,
-					  "a swarm-scoped network other than an overlay", e);
-	else if (r->network->enable_ipv6)
-		rc = control_feature_need(c, FEATURE_NETWORKING, "IPv6 in an overlay network", e);
-	else if (network_is_encrypted(r->network))
-		rc = control_feature_need(c, FEATURE_NETWORKING, "an encrypted network", e);
-	if (rc < 0)
-		return rc;
 	c->new_id(c->new_id_arg, id);
 	n = object_new(KIND_NETWORK, id, c->now_ns);
 	table_copy(&network_spec_table, &n->spec, r->network);

@@ -44,8 +44,7 @@ static int node_version_check(const struct store *view, const struct node *n, st
 {
 	const struct cluster *cluster = store_cluster(view);
 
-	if (!cluster || cluster->feature_level < FEATURE_REMOVED_NODES ||
-	    n->description.feature_level >= cluster->feature_level)
+	if (!cluster || n->description.feature_level >= cluster->feature_level)
 		return 0;
 	return err_set(e, -EINVAL,
 		       "node %s runs a version of Shoal that is too old for a manager of this "
@@ -85,13 +84,11 @@ static int node_update_check(struct control *c, const struct node *old,
 	return 0;
 }
 
-static int drain_order_check(struct control *c, const struct control_request *r, struct err *e)
+static int drain_order_check(const struct control_request *r, struct err *e)
 {
 	if (r->drain_order && r->node->availability != AVAILABILITY_DRAIN)
 		return err_set(e, -EINVAL, "drainOrder applies only to the availability drain");
-	if (r->drain_order != DRAIN_ORDER_START_FIRST)
-		return 0;
-	return control_feature_need(c, FEATURE_SAFE_UPDATES, CONTROL_DRAIN_FEATURE, e);
+	return 0;
 }
 
 static bool another_node_is_active(const struct store *view, const struct node *n)
@@ -144,7 +141,7 @@ int control_node_update(struct control *c, const struct control_request *r, stru
 	if (rc == 0)
 		rc = node_update_check(c, (const struct node *)o, r, e);
 	if (rc == 0)
-		rc = drain_order_check(c, r, e);
+		rc = drain_order_check(r, e);
 	if (rc < 0)
 		return rc;
 	n = object_clone(o);
@@ -200,16 +197,8 @@ static void certificate_block(struct control *c, const char *node)
 {
 	const struct cluster *old = store_cluster(c->view);
 	int64_t expiry = c->now_ns + cluster_cert_life(old);
-	struct removed_node *removed;
-	struct cluster *cluster;
+	struct removed_node *removed = object_new(KIND_REMOVED_NODE, node, c->now_ns);
 
-	if (old->feature_level < FEATURE_REMOVED_NODES) {
-		cluster = object_clone(&old->o);
-		MAP_PUT(&cluster->blocked, node)->expiry = expiry;
-		changes_update(c->out, &old->o, &cluster->o, c->now_ns);
-		return;
-	}
-	removed = object_new(KIND_REMOVED_NODE, node, c->now_ns);
 	removed->expiry = expiry;
 	removed->clock = c->clock;
 	changes_create(c->out, &removed->o);
@@ -284,14 +273,8 @@ static int join_trust_check(const struct cluster *cluster, const struct node *n,
 {
 	uint8_t digest[SHA256_LEN];
 
-	if (!cluster ||
-	    !n->description.trust.n) /* from an older manager, which prevents rotation */
+	if (!cluster || !n->description.trust.n)
 		return 0;
-	if (cluster->rotation && n->description.feature_level < FEATURE_KEY_ROTATION)
-		return err_set(
-			e, -EINVAL,
-			"this node runs a version of Shoal that cannot follow the root rotation "
-			"in progress: upgrade it, or join once the rotation is complete");
 	trust_digest(cluster, digest);
 	if (trust_is(&n->description.trust, digest))
 		return 0;
@@ -308,12 +291,11 @@ int control_node_join(struct control *c, const struct control_request *r, struct
 		return err_set(e, -EINVAL, "the joining node's ID is missing or invalid");
 	if (store_node(c->view, r->new_node->o.id))
 		return err_set(e, -EEXIST, "node %s has already joined", r->new_node->o.id);
-	rc = r->new_node->spec.role == ROLE_MANAGER ? node_version_check(c->view, r->new_node, e)
-						    : 0;
+	rc = node_level_check(&r->new_node->description, e);
+	if (rc == 0 && r->new_node->spec.role == ROLE_MANAGER)
+		rc = node_version_check(c->view, r->new_node, e);
 	if (rc == 0 && r->new_node->spec.role == ROLE_MANAGER)
 		rc = manager_limit_check(c->view, e);
-	if (rc == 0)
-		rc = node_policy_level_check(c->view, r->new_node->description.feature_level, e);
 	if (rc == 0)
 		rc = join_trust_check(store_cluster(c->view), r->new_node, e);
 	if (rc < 0)

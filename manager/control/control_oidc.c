@@ -49,19 +49,6 @@ static void rule_tenures_set(const struct control *c, const struct oidc_rule *ol
 			     &rule->spec.token.stacks, c->now_ns, &rule->tenures);
 }
 
-static int oidc_features_need(struct control *c, const struct oidc_rule_spec *spec, struct err *e)
-{
-	if (control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0 ||
-	    (oidc_rule_is_for_people(spec) &&
-	     control_feature_need(c, FEATURE_SSO, "a rule for people", e) < 0) ||
-	    (str_is_set(spec->owner_claim) &&
-	     control_feature_need(c, FEATURE_SELF_SERVICE, "an owner claim", e) < 0) ||
-	    (oidc_rule_has_new_settings(spec) &&
-	     control_feature_need(c, FEATURE_OIDC_PROVIDERS, OIDC_SETTINGS_FEATURE, e) < 0))
-		return e->code;
-	return 0;
-}
-
 static size_t strs_size(const struct strs *list)
 {
 	size_t size = 0;
@@ -202,11 +189,9 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 		str_set(&c->answer->id, old->o.id);
 	if (kept && !control_provider_differs(c, &spec))
 		return 0;
-	if (oidc_features_need(c, &spec, e) < 0)
-		return e->code;
 	widened = old && !kept && rule_only_gains_grants(c, old, &spec);
 	if (oidc_rule_is_for_people(&spec))
-		spec = control_provider_store(c, &spec, kept ? NULL : old);
+		spec = control_provider_store(c, &spec);
 	if (widened)
 		oidc_rule_widen(c, old, &spec);
 	else if (!kept)

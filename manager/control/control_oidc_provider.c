@@ -1,8 +1,5 @@
 /*
  * Checks, stores and deletes providers. See control_oidc_provider.h.
- *
- * The first change after all managers have been upgraded migrates a provider: it creates the
- * object, and removes the copies from the rules. Until then, a change is written to every copy.
  */
 #include "manager/control/control_oidc_provider.h"
 
@@ -10,7 +7,6 @@
 #include "base/str.h"
 #include "manager/rules/oidc_providers.h"
 #include "model/oidc/provider.h"
-#include "model/value/features.h"
 
 /* Checks a rule against another one of the same issuer. Both are complete. */
 static int sibling_check(const struct oidc_rule_spec *spec, const struct oidc_rule_spec *other,
@@ -113,34 +109,17 @@ static const char *sibling_name(const struct store *s, const struct oidc_rule_sp
 	return NULL;
 }
 
-struct oidc_rule_spec control_provider_store(struct control *c, const struct oidc_rule_spec *spec,
-					     const struct oidc_rule *replaced)
+struct oidc_rule_spec control_provider_store(struct control *c, const struct oidc_rule_spec *spec)
 {
 	const char *sibling = sibling_name(c->view, spec);
-	struct oidc_provider_spec in_rules = {0};
-	struct err unavailable = ERR_INIT;
-	const struct oidc_rule *rule;
-	struct store_walk w;
 
-	if (control_feature_need(c, FEATURE_OIDC_PROVIDERS, "a provider", &unavailable) == 0)
-		provider_write(c, spec);
-	else
-		in_rules = oidc_provider_of_rule(spec);
-	for (store_walk_kind(&w, c->view, KIND_OIDC_RULE); (rule = store_walk_next(&w));) {
-		struct oidc_rule changed = *rule; /* shallow copy */
-
-		if (rule == replaced || !oidc_rule_has_provider(&rule->spec, spec->issuer))
-			continue;
-		changed.spec = oidc_rule_with_provider(&rule->spec, &in_rules);
-		if (!table_equal(&oidc_rule_spec_table, &rule->spec, &changed.spec))
-			changes_update(c->out, &rule->o, object_clone(&changed.o), c->now_ns);
-	}
+	provider_write(c, spec);
 	if (sibling && control_provider_differs(c, spec))
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"the provider's settings have changed for its other rules too, such as "
 			"%s%s",
 			sibling, spec->client_secret.n ? "" : "; it has no client secret");
-	return oidc_rule_with_provider(spec, &in_rules);
+	return oidc_rule_without_provider(spec);
 }
 
 bool control_provider_release(struct control *c, const struct oidc_rule *rule)

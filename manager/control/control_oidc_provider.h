@@ -11,10 +11,8 @@ int control_provider_check(struct control *c, const struct oidc_rule_spec *spec,
 bool control_provider_differs(const struct control *c, const struct oidc_rule_spec *spec);
 /*
  * Stores the settings of a complete rule for people, and returns the rule as it must be stored.
- * The provider's rules keep their IDs and tokens. `replaced` is one that the request deletes, or
- * NULL. The result borrows from `spec`.
+ * The provider's rules keep their IDs and tokens.  The result borrows from `spec`.
  */
-struct oidc_rule_spec control_provider_store(struct control *c, const struct oidc_rule_spec *spec,
-					     const struct oidc_rule *replaced);
+struct oidc_rule_spec control_provider_store(struct control *c, const struct oidc_rule_spec *spec);
 /* Deletes the provider of a rule that leaves it, unless it has another. Returns whether it did. */
 bool control_provider_release(struct control *c, const struct oidc_rule *rule);

@@ -14,31 +14,6 @@
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
-/* An older node cannot read per-port addresses, and keeps all the service's ports closed. */
-static void port_addresses_warn(struct control *c, const struct service_spec *spec)
-{
-	const char *example = NULL;
-	const struct node *n;
-	struct store_walk w;
-	size_t count = 0;
-
-	if (!publish_on_level(&spec->labels))
-		return;
-	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));) {
-		if (!node_mesh_number(n) || n->description.feature_level >= FEATURE_PORT_ADDRESSES)
-			continue;
-		count++;
-		if (!example && access_sees(c->token, c->view, &n->o))
-			example = n->description.hostname;
-	}
-	if (count)
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"all ports of service %s stay closed on %zu older node%s%s%.64s: a port in "
-			"the label " PUBLISH_ON_LABEL " requires Shoal 0.3.0; upgrade every node",
-			spec->name, count, count > 1 ? "s" : "", example ? ", including " : "",
-			str_or_empty(example));
-}
-
 static const char *default_of(const struct control *c)
 {
 	const struct cluster *cluster = store_cluster(c->view);
@@ -84,7 +59,6 @@ void control_ports_warn(struct control *c, const struct service_spec *spec)
 			 "Published ports are discarded when using host network mode");
 	else if (publishes)
 		host_mode_warn(c, spec);
-	port_addresses_warn(c, spec);
 }
 
 /*

@@ -137,21 +137,6 @@ static int listen_port_check(const struct store *view, const struct proxy_settin
 	return 0;
 }
 
-/* A node that cannot apply the settings would stop its proxy, or ignore the trusted services. */
-static int front_support_check(const struct proxy_settings *p, const struct node *n, struct err *e)
-{
-	const uint32_t needed = p->front.services.n ? FEATURE_TRUSTED_TASKS : FEATURE_PROXY_FRONT;
-	uint32_t level = n->description.feature_level;
-
-	if (!p->enabled || level < FEATURE_PROXY || level >= needed ||
-	    proxy_front_is_default(&p->front))
-		return 0;
-	return err_set(e, -EINVAL,
-		       "node %s runs a version of Shoal without these settings; upgrade it, or "
-		       "exclude it with --constraint",
-		       n->o.id);
-}
-
 static int selection_check(struct control *c, const struct proxy_settings *p, struct err *e)
 {
 	struct constraints parsed;
@@ -169,12 +154,8 @@ static int selection_check(struct control *c, const struct proxy_settings *p, st
 				"the constraint \"%.200s\" has an unknown key; use one such as "
 				"node.role, node.hostname or node.labels.NAME",
 				p->constraints.v[i]);
-	for (store_walk_kind(&w, c->view, KIND_NODE); rc == 0 && (n = store_walk_next(&w));) {
-		if (!constraints_match(&parsed, n))
-			continue;
-		matched = true;
-		rc = front_support_check(p, n, e);
-	}
+	for (store_walk_kind(&w, c->view, KIND_NODE); !matched && (n = store_walk_next(&w));)
+		matched = constraints_match(&parsed, n);
 	if (rc == 0 && !matched && p->enabled)
 		strs_add(&c->answer->warnings,
 			 "no node matches the proxy's constraints, so it runs nowhere");
@@ -223,10 +204,7 @@ int control_certificate_check(struct control *c, const struct secret_spec *s, st
 			"full "
 			"chain, such as fullchain.pem",
 			s->name, issuer);
-	if (!cert.repaired)
-		return 0;
-	return control_feature_need(c, FEATURE_SORTED_CHAINS,
-				    "a certificate chain that is unsorted or lacks line breaks", e);
+	return 0;
 }
 
 /* Checks only new entries, so that one that has expired blocks no other change. */
@@ -276,7 +254,6 @@ int control_proxy_set(struct control *c, const struct control_request *r, struct
 {
 	const struct swarm_proxy *old = store_proxy(c->view);
 	struct swarm_proxy *p;
-	int rc;
 
 	if (!r->proxy)
 		return err_set(e, -EINVAL, "the proxy's settings are missing");
@@ -287,14 +264,9 @@ int control_proxy_set(struct control *c, const struct control_request *r, struct
 	p = old ? object_clone(&old->o) : object_new(KIND_PROXY, PROXY_ID, c->now_ns);
 	table_done(&proxy_settings_table, &p->spec);
 	table_copy(&proxy_settings_table, &p->spec, r->proxy);
-	rc = settings_prepare(c, &p->spec, e) < 0
-		     ? err_wrap(e, "cannot configure the proxy")
-		     : control_feature_need(c, FEATURE_PROXY, PROXY_FEATURE, e);
-	if (rc == 0 && !proxy_front_is_default(&p->spec.front))
-		rc = control_feature_need(c, FEATURE_PROXY_FRONT, PROXY_FRONT_FEATURE, e);
-	if (rc < 0) {
+	if (settings_prepare(c, &p->spec, e) < 0) {
 		object_free(&p->o);
-		return rc;
+		return err_wrap(e, "cannot configure the proxy");
 	}
 	if (old)
 		changes_update(c->out, &old->o, &p->o, c->now_ns);

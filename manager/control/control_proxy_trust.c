@@ -113,9 +113,6 @@ int control_proxy_trust_prepare(struct control *c, struct proxy_settings *p, str
 	const struct swarm_proxy *old = store_proxy(c->view);
 	struct strs *services = &p->front.services;
 
-	if (services->n &&
-	    control_feature_need(c, FEATURE_TRUSTED_TASKS, PROXY_SERVICES_FEATURE, e) < 0)
-		return e->code;
 	for (size_t i = 0; i < services->n; i++) {
 		if (!(old && strs_has(&old->spec.front.services, services->v[i])) &&
 		    entry_resolve(c->view, &services->v[i], e) < 0)

@@ -172,8 +172,6 @@ int control_quota_set(struct control *c, const struct control_request *r, struct
 		rc = err_set(e, -EINVAL,
 			     "the swarm has %u quotas already; remove one, or use a pattern",
 			     LIMIT_QUOTAS);
-	if (rc == 0)
-		rc = control_feature_need(c, FEATURE_QUOTAS, QUOTA_FEATURE, e);
 	if (rc < 0)
 		return err_wrap(e, "cannot set quota %.80s", name);
 	q = object_new(KIND_QUOTA, name, old ? old->o.created : c->now_ns);

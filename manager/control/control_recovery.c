@@ -101,10 +101,7 @@ static void second_writer_warn(const struct slot_request *x, const struct slot_o
 {
 	const struct slot_standby *standby = x->d->standby;
 	const struct store *s = x->c->view;
-	/* An older leader lets only a failover wait for the lease. */
-	bool leased = standby && standby->lease.state == WRITER_LEASE_HELD &&
-		      (op->kind == OPERATION_FAILOVER ||
-		       control_feature_check(s, FEATURE_KEPT_RESTORE, "", NULL) == 0);
+	bool leased = standby && standby->lease.state == WRITER_LEASE_HELD;
 	auto_free char *unless = NULL;
 
 	if (node_id_is_ready(s, op->from) || (leased && str_same(op->to, standby->node)))
@@ -323,8 +320,7 @@ static int foreign_build(struct slot_request *x, struct slot_operation *op, cons
 	source.pairs.n = 0;
 	op->foreign = table_dup(&restore_source_table, &source);
 	slot_own_volumes(x->d, &volumes);
-	if (control_feature_need(x->c, FEATURE_RESTORE_FROM, CONTROL_FROM_FEATURE, e) < 0 ||
-	    volume_pairs_make(x->svc, x->d->slot, &volumes, op->foreign, e) < 0 ||
+	if (volume_pairs_make(x->svc, x->d->slot, &volumes, op->foreign, e) < 0 ||
 	    source_spare(x, op, e) < 0 || source_volumes_claim(x->c->token, op->foreign, e) < 0 ||
 	    (node && target_check(x, store_node(x->c->view, node), e) < 0))
 		return e->code;
@@ -410,12 +406,7 @@ static int kept_check(const struct slot_request *x, const char **to, struct err 
 	if (kept_node_find(x, &n, e) < 0 || target_check(x, n, e) < 0)
 		return e->code;
 	*to = n->o.id;
-	if (n->description.feature_level < FEATURE_KEPT_RESTORE)
-		return err_set(e, -EINVAL,
-			       "node %.64s runs a version of Shoal that cannot restore a kept "
-			       "volume; upgrade it",
-			       node_id_name(x->c->view, *to));
-	return control_feature_need(x->c, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE, e);
+	return 0;
 }
 
 static int restore_build(struct slot_request *x, struct err *e)
@@ -437,8 +428,7 @@ static int restore_build(struct slot_request *x, struct err *e)
 	op->snapshot = r->kept ? NULL : xstrdup(r->snapshot);
 	op->taken = r->taken;
 	op->sequence = r->sequence;
-	op->older =
-		r->force && control_feature_check(x->c->view, FEATURE_BACKUP_CHECKS, "", NULL) == 0;
+	op->older = r->force;
 	op->partial = r->kept && x->partial;
 	if (r->foreign && !r->kept && foreign_build(x, op, to || departs ? to : x->d->node, e) < 0)
 		return e->code;

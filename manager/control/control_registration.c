@@ -127,10 +127,6 @@ static int registration_network_find(const struct store *view, struct registrati
 	return rc;
 }
 
-/*
- * Older managers can safely ignore a refused registration, so only a grant raises the feature
- * level.
- */
 static void registration_create(struct control *c, const char *node,
 				const struct registration_request *w)
 {
@@ -147,10 +143,6 @@ static void registration_create(struct control *c, const char *node,
 	l->status = registration_network_find(c->view, l, &e);
 	if (l->status == 0)
 		l->status = registration_mac_free(c, l, &e);
-	if (l->status == 0)
-		l->status = control_feature_need(
-			c, FEATURE_NETWORKING,
-			"attaching a standalone container to an overlay network", &e);
 	if (l->status < 0) {
 		str_set(&l->network, NULL);
 		l->message = xstrdup(e.msg);

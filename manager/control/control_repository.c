@@ -16,19 +16,11 @@
  * Fills the zeroed `ret` with the key records of the repository `given`. `old` is the stored object
  * if that is the same repository, and otherwise NULL.
  */
-static void keys_merge(struct control *c, const struct swarm_repository *old,
-		       const struct swarm_repository *given, struct swarm_repository *ret)
+static void keys_merge(const struct swarm_repository *old, const struct swarm_repository *given,
+		       struct swarm_repository *ret)
 {
 	const struct strs *lists[] = {&given->keys.superseded, old ? &old->keys.superseded : NULL};
-	bool changed = old && !repository_has_state_key(old, &given->state_key);
 
-	if (control_feature_check(c->view, FEATURE_BACKUP_KEYS, "", NULL) < 0) {
-		if (changed)
-			strs_add(&c->answer->warnings,
-				 "a manager runs an older version of Shoal, so the nodes' earlier "
-				 "key stays in the repository; remove it with `restic key remove`");
-		return;
-	}
 	LIST_EACH (key, &given->keys.user)
 		strmap_set(&ret->keys.user, key->key, key->value);
 	for (size_t i = 0; i < ARRAY_LEN(lists) && lists[i]; i++)
@@ -39,17 +31,12 @@ static void keys_merge(struct control *c, const struct swarm_repository *old,
 	if (old)
 		repository_state_keys_inherit(ret, old);
 	ret->state_key = (struct bytes){0};
-	if (changed || ret->keys.superseded.n)
-		(void)control_feature_need(c, FEATURE_BACKUP_KEYS, "", NULL);
 }
 
 /* Keeps what is known about the same repository, and starts afresh with another one. */
-static int checks_set(struct control *c, const struct swarm_repository *given, bool same,
-		      struct swarm_repository *next, struct err *e)
+static void checks_set(struct control *c, const struct swarm_repository *given, bool same,
+		       struct swarm_repository *next)
 {
-	if (repository_is_append_only(given) &&
-	    control_feature_need(c, FEATURE_BACKUP_CHECKS, CHECK_APPEND_ONLY_FEATURE, e) < 0)
-		return e->code;
 	if (!same && repository_is_append_only(next) && !given->append_only)
 		strs_add(&c->answer->warnings,
 			 "Shoal removes old snapshots from this repository; if it is append-only "
@@ -57,10 +44,7 @@ static int checks_set(struct control *c, const struct swarm_repository *given, b
 	if (!same || given->append_only)
 		next->append_only = repository_is_append_only(given) ? given->append_only : NULL;
 	if (!same)
-		next->check = (struct repository_check){0};
-	if (!same && control_feature_need(c, FEATURE_BACKUP_CHECKS, "", NULL) == 0)
 		next->check = (struct repository_check){.since = c->now_ns, .adopted = true};
-	return 0;
 }
 
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e)
@@ -72,17 +56,13 @@ int control_repository_set(struct control *c, const struct control_request *r, s
 
 	if (!given || !str_is_set(given->repository.id) || given->state_key.n != SEAL_KEY_LEN)
 		return err_set(e, -EINVAL, "the request lacks the repository's ID or keys");
-	if (control_feature_need(c, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, e) < 0)
-		return e->code;
 	next.o.created = next.o.updated = c->now_ns;
 	if (old)
 		next = *old; /* shallow copies */
-	if (checks_set(c, given, old && str_same(old->repository.id, given->repository.id), &next,
-		       e) < 0)
-		return e->code;
+	checks_set(c, given, old && str_same(old->repository.id, given->repository.id), &next);
 	next.repository = given->repository;
 	next.state_key = given->state_key;
-	keys_merge(c, old && str_same(old->repository.id, given->repository.id) ? old : NULL, given,
+	keys_merge(old && str_same(old->repository.id, given->repository.id) ? old : NULL, given,
 		   &merged);
 	next.keys = merged.keys;
 	next.earlier_state_keys = merged.earlier_state_keys;
@@ -128,8 +108,6 @@ int control_repository_password(struct control *c, const struct control_request 
 			"this request's new password keeps the keys %.8s and %.8s, so unless "
 			"it is in use, remove them with `restic key remove`",
 			r->repository->keys.user.v[0].key, r->repository->repository.key);
-	if (control_feature_check(c->view, FEATURE_BACKUP_KEYS, CONTROL_PASSWORD_FEATURE, e) < 0)
-		return e->code;
 	given = *r->repository; /* shallow copies */
 	given.repository = old->repository;
 	given.repository.password = r->repository->repository.password;

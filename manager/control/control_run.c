@@ -405,8 +405,6 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 		strmap_remove(&job->spec.labels, LINK_LOCAL_LABEL); /* false needs upgraded nodes */
 	}
 	run_link_local_copy(job, origin);
-	if (rc == 0)
-		rc = control_feature_need(c, FEATURE_ONE_OFF, ONE_OFF_FEATURE, e);
 	if (rc == 0 && run->attached)
 		rc = control_feature_need(c, FEATURE_ATTACHED_RUN, ATTACHED_RUN_FEATURE, e);
 	if (rc < 0) {

@@ -178,9 +178,6 @@ static int secret_rotate(struct control *c, const struct secret *old,
 			     "cannot rotate %s %s: its old and new content together exceed %u KiB; "
 			     "create one with another name instead",
 			     object_kind_name(old->o.kind), spec.name, LIMIT_ROTATION_DATA >> 10);
-	if (rc == 0)
-		rc = control_feature_need(c, label_find(ROTATE_LABEL)->manager_level, ROTATE_LABEL,
-					  e);
 	if (rc < 0)
 		return rc;
 	renamed = object_clone(&old->o);
@@ -330,8 +327,8 @@ static int secret_unused_check(const struct control *c, const struct object *o, 
 			       "settings first",
 			       object_name(o),
 			       dns_zones_use(&store_proxy(c->view)->spec.acme.dns, object_name(o))
-				       ? ACME_DNS_FEATURE
-				       : DNS_RECORDS_FEATURE);
+				       ? "--acme-dns"
+				       : "--dns-records");
 	secret_users_add(c, o, &users, &names);
 	for (predecessors_search(&w, c->view, o); (other = store_search_next(&w));)
 		if (secret_has_name(other, object_name(o)))

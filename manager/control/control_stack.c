@@ -328,12 +328,6 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 		rc = stack_target_find(&x, e);
 	if (rc == 0)
 		rc = stack_expiry_prepare(&x, e);
-	if (rc == 0 && r->stack->rollback_on_failure)
-		rc = control_feature_need(c, FEATURE_SAFE_UPDATES, CONTROL_GUARD_FEATURE, e);
-	if (rc == 0 && r->stack->inputs)
-		rc = control_feature_need(c, FEATURE_COMMIT_INPUTS, "comparing commits", e);
-	if (rc == 0)
-		rc = control_feature_need(c, FEATURE_STACKS, CONTROL_STACK_FEATURE, e);
 	if (rc < 0)
 		return rc;
 	table_free(&stack_result_table, c->answer->stack);

@@ -16,21 +16,6 @@
 
 /* ---- Requests ---- */
 
-/* An older node would neither delete volumes, nor unmark one that another service mounts. */
-static int nodes_level_check(const struct store *s, struct err *e)
-{
-	const struct node *n;
-	struct store_walk w;
-
-	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
-		if (n->description.hostname && n->description.feature_level < FEATURE_EXPIRY)
-			return err_set(e, -EINVAL,
-				       "volumes cannot expire, because node %.64s runs an older "
-				       "version of Shoal: upgrade it first",
-				       n->description.hostname);
-	return 0;
-}
-
 static int expired_check(const struct control *c, const struct stack_request *r, struct err *e)
 {
 	const struct stack_record *record = store_stack(c->view, r->name);
@@ -66,13 +51,11 @@ int stack_expiry_prepare(struct stack_change *x, struct err *e)
 		return err_set(e, -EINVAL,
 			       "volumes can only expire with their stack: also give a duration "
 			       "for expires");
-	if (r->expire_volumes && nodes_level_check(c->view, e) < 0)
-		return e->code;
 	if (r->expire_volumes && !x->volume_mark) {
 		c->new_id(c->new_id_arg, x->new_mark);
 		x->volume_mark = x->new_mark;
 	}
-	return lifetime ? control_feature_need(c, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE, e) : 0;
+	return 0;
 }
 
 /* ---- Deploying ---- */

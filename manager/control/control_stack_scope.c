@@ -94,7 +94,7 @@ void stack_unchanged_set(const struct stack_change *x, const struct stack_versio
 	const struct store *view = x->control->view;
 	const struct stack_version *continued;
 
-	if (!previous || control_feature_check(view, FEATURE_AMENDMENTS, "", NULL) < 0)
+	if (!previous)
 		return;
 	continued = version_continued(x, previous);
 	LIST_EACH (spec, &v->content.services)

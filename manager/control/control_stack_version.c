@@ -158,22 +158,16 @@ static bool version_is_kept(uint64_t number, uint64_t kept)
 
 /*
  * Deletes the oldest versions beyond the limit. The last good one stays, and so does `deployed`,
- * which has the source; 0 means none. An older leader would not expect the gaps after them, so
- * `level` raises the feature level.
+ * which has the source; 0 means none.
  */
-static void record_trim(const struct control *c, struct control *level, struct stack_record *record,
-			uint64_t deployed)
+static void record_trim(const struct control *c, struct stack_record *record, uint64_t deployed)
 {
 	const char *stack = record->o.id;
 	const struct stack_version *v =
 		stack_good_version(c->view, stack, stack_version_find(c->view, stack, 0));
 	size_t excess = record->conclusions.n + 1 - LIMIT_STACK_VERSIONS, kept = 0;
-	uint64_t good = v ? v->number : 0, last = record->conclusions.v[excess - 1].number;
-	struct err e = ERR_INIT;
+	uint64_t good = v ? v->number : 0;
 
-	if (((good && good <= last) || (deployed && deployed <= last)) &&
-	    control_feature_need(level, FEATURE_SAFE_UPDATES, "keeping a good version", &e) < 0)
-		good = deployed = 0;
 	LIST_EACH (at, &record->conclusions) {
 		if (!excess || version_is_kept(at->number, good) ||
 		    version_is_kept(at->number, deployed)) {
@@ -220,14 +214,13 @@ static struct stack_record *record_advance(const struct control *c, const char *
 	return record;
 }
 
-/* Trims the record, and adds it to the changes. The other arguments are for record_trim(). */
-static void record_write(const struct control *c, struct control *level,
-			 struct stack_record *record, uint64_t deployed)
+/* Trims the record, and adds it to the changes. `deployed` is for record_trim(). */
+static void record_write(const struct control *c, struct stack_record *record, uint64_t deployed)
 {
 	const struct stack_record *old = store_stack(c->view, record->o.id);
 
 	if (record->conclusions.n >= LIMIT_STACK_VERSIONS)
-		record_trim(c, level, record, deployed);
+		record_trim(c, record, deployed);
 	if (old)
 		changes_update(c->out, &old->o, &record->o, c->now_ns);
 	else
@@ -239,12 +232,9 @@ static void request_record_write(const struct stack_change *x, const struct stac
 				 const struct stack_version *v)
 {
 	struct stack_record *record = record_advance(x->control, x->request->name, adopted, v);
-	struct control staged = *x->control;
 
-	staged.view = x->view; /* a part may have raised the feature level */
-	staged.raised = NULL;
 	record_guard_set(x, record, x->request->rollback_on_failure && v->number > 1);
-	record_write(x->control, &staged, record, 0);
+	record_write(x->control, record, 0);
 }
 
 int control_stack_disarm(struct control *c, const struct control_request *r, struct err *e)
@@ -453,7 +443,7 @@ static void amendment_store(struct control *c, const char *stack, const struct s
 	struct stack_version *v = NULL;
 	struct stack_record *record;
 
-	if (!last || control_feature_check(c->view, FEATURE_AMENDMENTS, "", NULL) < 0)
+	if (!last)
 		return;
 	if (!old->guard && used < LIMIT_STACK_VERSION)
 		v = stack_amendment_new(c->view, stack);
@@ -466,7 +456,7 @@ static void amendment_store(struct control *c, const char *stack, const struct s
 	}
 	if (v)
 		version_store(c, stack, last, v);
-	record_write(c, c, record, stack_version_deployed(c->view, stack)->number);
+	record_write(c, record, stack_version_deployed(c->view, stack)->number);
 }
 
 /*

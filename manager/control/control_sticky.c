@@ -250,8 +250,7 @@ void control_sticky_keep(struct control *c, const struct service *s)
 			"only by mounting that name as an external volume",
 			s->spec.name, str_or_empty(name));
 	}
-	if (service_has_bindings(s) &&
-	    control_feature_need(c, FEATURE_STICKY_BINDINGS, "", NULL) == 0)
+	if (service_has_bindings(s))
 		service_bindings_keep(c->view, s, c->now_ns, c->out);
 }
 
@@ -262,11 +261,6 @@ void control_node_volumes(struct control *c, struct node *n)
 		(const struct node_volumes *)store_get(c->view, KIND_NODE_VOLUMES, n->o.id);
 	struct node_volumes *cur;
 
-	/* A node that was just upgraded may connect before it has listed its volumes. */
-	if (!reported && n->description.feature_level >= FEATURE_STICKY_BINDINGS &&
-	    store_node(c->view, n->o.id)->description.feature_level < FEATURE_STICKY_BINDINGS)
-		reported =
-			table_dup(&sticky_volumes_table, &(struct sticky_volumes){.unknown = true});
 	if (!reported)
 		return;
 	cur = object_new(KIND_NODE_VOLUMES, n->o.id, c->now_ns);
@@ -586,9 +580,7 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 			       " to node %s: the stack's quota does not permit "
 			       "that node; see `shoal quota ls`",
 			       old->spec.name, r->slot, r->target);
-	rc = control_feature_need(c, FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE, e);
-	if (rc == 0)
-		rc = control_slot_rebind(c, old, r->slot, n->o.id, e);
+	rc = control_slot_rebind(c, old, r->slot, n->o.id, e);
 	if (rc < 0)
 		return rc;
 	svc = object_clone(o);

@@ -118,16 +118,6 @@ void control_token_warn(struct control *c, const struct access_token_spec *spec)
 			quota_suggest(c, stack);
 }
 
-static int token_feature_need(struct control *c, const struct access_token_spec *spec,
-			      struct err *e)
-{
-	STRS_EACH (stack, &spec->stacks)
-		if (strchr(stack, '*'))
-			return control_feature_need(c, FEATURE_TOKEN_UPDATES, "a stack pattern", e);
-	return control_feature_need(c, FEATURE_ACCESS, "an API token", e);
-}
-
-/* Older managers keep the field without reading it, so it does not raise the feature level. */
 static const char *creator_identity(const struct control *c)
 {
 	if (!c->token)
@@ -155,9 +145,6 @@ int control_token_create(struct control *c, const struct control_request *r, str
 			       "cannot create token %s: a swarm can have at most %d tokens; remove "
 			       "expired or unused ones",
 			       r->token->spec.name, LIMIT_TOKENS);
-	rc = token_feature_need(c, &r->token->spec, e);
-	if (rc < 0)
-		return rc;
 	c->new_id(c->new_id_arg, id);
 	t = object_new(KIND_TOKEN, id, c->now_ns);
 	table_copy(&access_token_spec_table, &t->spec, &r->token->spec);
@@ -255,8 +242,7 @@ int control_token_update(struct control *c, const struct control_request *r, str
 		return err_set(e, -EINVAL, "the token's changes are missing");
 	old = (const struct access_token *)o;
 	t = object_clone(o);
-	if (token_edit_apply(c, t, edit, e) < 0 ||
-	    control_feature_need(c, FEATURE_TOKEN_UPDATES, "updating a token", e) < 0) {
+	if (token_edit_apply(c, t, edit, e) < 0) {
 		object_unref(&t->o);
 		return err_wrap(e, "cannot update token %s", old->spec.name);
 	}
@@ -277,7 +263,6 @@ int control_token_update(struct control *c, const struct control_request *r, str
 	return 0;
 }
 
-/* Older managers keep the field without reading it, so this does not raise the feature level. */
 int control_tokens_used(struct control *c, const struct control_request *r, struct err *e)
 {
 	STRS_EACH (id, &r->ids) {
@@ -324,7 +309,6 @@ int control_api_ca_create(struct control *c, const struct control_request *r, st
 	const struct object *old;
 	struct store_walk w;
 	struct api_ca *ca;
-	int rc;
 
 	store_walk_kind(&w, c->view, KIND_API_CA);
 	old = store_walk_next(&w);
@@ -332,9 +316,6 @@ int control_api_ca_create(struct control *c, const struct control_request *r, st
 		return 0;
 	if (!r->api_ca || !r->api_ca->cert || r->api_ca->key.n == 0)
 		return err_set(e, -EINVAL, "the API CA's certificate or key is missing");
-	rc = control_feature_need(c, FEATURE_ACCESS, "a certificate for the API", e);
-	if (rc < 0)
-		return rc;
 	c->new_id(c->new_id_arg, id);
 	ca = object_new(KIND_API_CA, id, c->now_ns);
 	ca->cert = xstrdup(r->api_ca->cert);

@@ -21,11 +21,6 @@ static int verification_node_check(const struct slot_request *x, struct err *e)
 		return err_set(e, -EINVAL,
 			       "a verification runs on the slot's node, and it has none that is "
 			       "ready; see `shoal service data`");
-	if (store_node(s, x->d->node)->description.feature_level < FEATURE_VERIFICATION)
-		return err_set(e, -EINVAL,
-			       "its node %.64s runs a version of Shoal that cannot verify backups; "
-			       "upgrade it",
-			       node_id_name(s, x->d->node));
 	return 0;
 }
 
@@ -36,8 +31,7 @@ static int verification_build(struct slot_request *x, struct err *e)
 	const char *snapshot = x->r->snapshot;
 	struct slot_verification *v = x->d->verification;
 
-	if (control_feature_need(x->c, FEATURE_VERIFICATION, CONTROL_VERIFICATION_FEATURE, e) < 0 ||
-	    repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 ||
+	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 ||
 	    verification_node_check(x, e) < 0)
 		return e->code;
 	if (v && v->running)

@@ -19,7 +19,6 @@ struct recording {
 	const struct volume_result *r;
 	const char *node;
 	int64_t now_ns;
-	uint32_t feature_level; /* of the swarm */
 };
 
 static bool result_is_for(const struct recording *x, const char *id, const char *node)
@@ -157,7 +156,7 @@ static void backup_record(const struct recording *x, struct slot_backup *b)
 		b->succeeded = b->started;
 		b->bytes = b->progress.total;
 		b->retries = 0;
-		if (b->bytes && x->feature_level >= FEATURE_BACKUP_CHECKS)
+		if (b->bytes)
 			str_set(&b->filled, b->snapshot);
 	}
 	slot_backup_end(b, error, x->now_ns);
@@ -230,10 +229,7 @@ static void result_record(const struct recording *x, struct slot_data *d)
 
 int control_volume_results(struct control *c, const struct control_request *r, struct err *e)
 {
-	const struct cluster *cluster = store_cluster(c->view);
-	struct recording x = {.node = r->id,
-			      .now_ns = c->now_ns,
-			      .feature_level = cluster ? cluster->feature_level : 0};
+	struct recording x = {.node = r->id, .now_ns = c->now_ns};
 	MAP_OF(struct slot_data *) edits = {0};
 
 	if (!r->results || r->results->results.n > LIMIT_VOLUME_ORDERS)

@@ -43,7 +43,7 @@ static int service_find(struct control *c, const struct control_request *r,
 			"its nodes but in the unnamed volumes of several replicas, or has the "
 			"label " STICKY_LABEL " set to false or prefer",
 			(*ret)->spec.name);
-	return control_feature_need(c, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, e);
+	return 0;
 }
 
 /* Checks that the caller may handle the volumes of all of the group's services. */
@@ -65,9 +65,7 @@ static int group_check(const struct slot_request *x, struct err *e)
 				"this token first",
 				r->svc->spec.name, unclaimed, r->svc->spec.name);
 	}
-	return x->group.n > 1
-		       ? control_feature_need(c, FEATURE_VOLUME_GROUPS, "sharing a volume", e)
-		       : 0;
+	return 0;
 }
 
 /* Returns the slot of the group that a request for its first one is carried out on. */
@@ -187,11 +185,6 @@ static int source_check(const struct slot_request *x, struct err *e)
 			"its node %.64s is not ready; if that node is lost, use `shoal service "
 			"failover` or `shoal backup restore`",
 			node_id_name(s, x->d->node));
-	if (store_node(s, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
-		return err_set(e, -EINVAL,
-			       "its node %.64s runs a version of Shoal that cannot copy volumes; "
-			       "upgrade it",
-			       node_id_name(s, x->d->node));
 	return 0;
 }
 

@@ -39,13 +39,9 @@ int control_webhook_set(struct control *c, const struct control_request *r, stru
 	const struct webhook *old = store_webhook(c->view), *given = r->webhook;
 	char id[ID_CLUSTER_LEN + 1];
 	struct webhook *w;
-	int rc;
 
 	if (webhook_check(given, e) < 0)
 		return err_wrap(e, "cannot set the webhook");
-	rc = control_feature_need(c, FEATURE_WEBHOOK, WEBHOOK_FEATURE, e);
-	if (rc < 0)
-		return rc;
 	c->new_id(c->new_id_arg, id);
 	w = object_new(KIND_WEBHOOK, id, c->now_ns);
 	w->url = (struct bytes){secret_copy(given->url.p, given->url.n), given->url.n};

@@ -8,7 +8,6 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/status_codes.h"
-#include "model/value/features.h"
 
 bool budget_covers(const struct store *s, const struct task *t)
 {
@@ -78,18 +77,6 @@ bool successor_is_prepared(const struct store *s, const struct task *t)
 	if (t->status.state == TASK_NEW)
 		return task_wait_of(&t->status) == TASK_WAIT_ADDRESS;
 	return t->status.state == TASK_READY && node_keeps_tasks(store_node(s, t->node));
-}
-
-bool successors_may_be_held(const struct store *s)
-{
-	const struct node *n;
-	struct store_search w;
-
-	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
-	while ((n = store_search_next(&w)))
-		if (n->description.feature_level < FEATURE_SAFE_UPDATES)
-			return false;
-	return true;
 }
 
 bool successor_starts_first(const struct service *svc, const struct update_rules *rules)

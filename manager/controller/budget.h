@@ -21,7 +21,5 @@ uint64_t budget_stops(const struct controller_step *step, const struct service *
 bool budget_covers(const struct store *s, const struct task *t);
 /* Returns true if the held successor needs nothing but the exit of the task that it replaces. */
 bool successor_is_prepared(const struct store *s, const struct task *t);
-/* Returns true if successors may be held. An older leader would start one beside the old task. */
-bool successors_may_be_held(const struct store *s);
 /* Returns true if the service's new tasks may run beside the old ones with this configuration. */
 bool successor_starts_first(const struct service *svc, const struct update_rules *rules);

@@ -63,34 +63,14 @@ bool controller_holds_event(struct scheduler *sched, const struct store *s, cons
 	return had;
 }
 
-/* Returns true if the task needs networking features that an older node would reject or ignore. */
-static bool spec_needs_networking(const struct store *s, const struct task_spec *spec)
-{
-	LIST_EACH (a, &spec->networks) {
-		const struct network *n = store_network(s, str_or_empty(a->target));
-
-		if (a->driver_opts.n)
-			return true;
-		if (n && (n->spec.enable_ipv6 || network_is_encrypted(&n->spec) ||
-			  network_driver_is_local(n->spec.driver)))
-			return true;
-	}
-	return false;
-}
-
 void controller_template_group(const struct store *s, const struct template *template,
 			       struct sched_group *ret)
 {
 	const struct quota *q = quota_of_service(s, store_service(s, template->service));
-	struct task_quota settings;
 
 	holds_group_of(template, ret);
 	ret->feature_level = task_spec_feature_level(&template->spec);
-	if (!ret->feature_level && spec_needs_networking(s, &template->spec))
-		ret->feature_level = FEATURE_NETWORKING;
 	ret->quota = q ? &q->spec : NULL;
-	if (q && quota_task_settings(q, &template->spec, &settings)) /* older nodes ignore them */
-		ret->feature_level = MAX_OF(ret->feature_level, FEATURE_QUOTAS);
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,

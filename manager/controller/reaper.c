@@ -183,7 +183,7 @@ static void template_reap(struct controller_step *step, const char *id)
 		changes_delete(step->out, &t->o);
 }
 
-/* Deletes a removed service with its versions. An older leader leaves those behind. */
+/* Deletes a removed service with its versions, and versions that have no service. */
 static void service_reap(struct controller_step *step, const char *id)
 {
 	const struct service *svc = store_service(step->store, id);

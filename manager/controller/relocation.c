@@ -189,8 +189,7 @@ bool relocation_drains(const struct store *s, const struct service *svc, const s
 	    (t->relocation && t->relocation->tries >= LIMIT_RELOCATION_FAILURES))
 		return false;
 	controller_restart_rules(s, svc, t, &rules);
-	return drain_starts_first(s, svc, t) ||
-	       (rules.condition != RESTART_NONE && successors_may_be_held(s));
+	return drain_starts_first(s, svc, t) || rules.condition != RESTART_NONE;
 }
 
 bool relocation_is_unschedulable(const struct controller_step *step, const struct task *cur,

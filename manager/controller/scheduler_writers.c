@@ -133,9 +133,7 @@ static const char *task_node_now(const struct controller_step *step, const struc
 /* Returns whether a removed service's task is left to its node, which delays any other writer. */
 static bool node_awaits_task(const struct store *s, const struct task *t)
 {
-	return !controller_task_node_up(s, t) ||
-	       (!task_is_wanted(t) &&
-		store_node(s, t->node)->description.feature_level >= FEATURE_VOLUME_GROUPS);
+	return !controller_task_node_up(s, t) || !task_is_wanted(t);
 }
 
 /* Returns a source of the slot that a task of `other` writes to on `node`, which may be NULL. */
@@ -164,8 +162,7 @@ static char *source_in_use(const struct controller_step *step, struct slot_ref r
 	return NULL;
 }
 
-/* A node waits for a stopping task by itself, unless it is too old or lacks the order to stop it.
- */
+/* A node waits for a stopping task by itself, unless it lacks the order to stop it. */
 static char *removed_writer_describe(const struct controller_step *step, struct slot_ref r,
 				     const char *node)
 {

@@ -12,7 +12,6 @@
 
 #include "base/clock.h"
 #include "manager/rules/slot_protection.h"
-#include "model/swarm/status_codes.h"
 #include "model/swarm/version.h"
 #include "model/value/labels.h"
 
@@ -22,8 +21,7 @@ static bool task_has_crashed_locally(const struct task *t)
 	if (!t->status.restarts || !task_is_live(t))
 		return false;
 	LIST_EACH (x, &t->status.restarts->failures)
-		if (exit_cause_of(x) != EXIT_CAUSE_HOST_SHUTDOWN &&
-		    exit_cause_of(x) != EXIT_CAUSE_HOST_CRASH)
+		if (x->cause != EXIT_CAUSE_HOST_SHUTDOWN && x->cause != EXIT_CAUSE_HOST_CRASH)
 			return true;
 	return false;
 }

@@ -534,8 +534,7 @@ const struct task *position_replace(const struct position_context *ctx, const st
 		return NULL;
 	wanted_pair(ctx, slot, &newer, &old);
 	beside = position_runs(old) && successor_starts_first(ctx->svc, ctx->rules);
-	held = position_runs(old) && !beside && !update_evicts(ctx, old) &&
-	       successors_may_be_held(ctx->store);
+	held = position_runs(old) && !beside && !update_evicts(ctx, old);
 	for (size_t i = 0; i < slot->n; i++)
 		if (task_is_wanted(slot_task(slot, i)) &&
 		    (slot_task(slot, i) != old || !(beside || held)))

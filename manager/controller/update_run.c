@@ -18,7 +18,6 @@
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_targets.h"
-#include "model/swarm/status_codes.h"
 #include "scheduler/scheduler.h"
 
 #define WAITS "; waiting: "
@@ -412,7 +411,8 @@ static void run_complete(struct update_step *s)
 {
 	struct service *svc = update_edit(s);
 	const char *why = str_or_empty(svc->update_status->message);
-	bool caused = rollback_is_automatic(svc->update_status);
+	bool caused = svc->update_status->state == UPDATE_ROLLBACK_STARTED &&
+		      svc->update_status->automatic;
 	auto_free char *back = xasprintf("rollback completed%s%.*s", caused ? ": " : "",
 					 caused ? (int)base_length(why) : 0, why);
 
@@ -508,9 +508,7 @@ static bool queue_is_open(const struct update_step *s, enum queue queue)
 
 	if (queue == QUEUE_IDLE)
 		return busy < s->rules.parallelism;
-	return busy + idset_count(&s->u->prepared) < s->rules.parallelism &&
-	       (successor_starts_first(s->svc, &s->rules) ||
-		successors_may_be_held(s->step->store) || run_may_stop(s));
+	return busy + idset_count(&s->u->prepared) < s->rules.parallelism;
 }
 
 static void replace_next(struct update_step *s)

@@ -105,8 +105,7 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 
 	if ((!scheduled && !again && !renews) || !store_repository_is_writable(x->store) ||
 	    slot_operation_of(x->d) || member_is_busy(x) ||
-	    !node_id_is_ready(x->store, x->d->node) || !slot_has_own_data(x->d) ||
-	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
+	    !node_id_is_ready(x->store, x->d->node) || !slot_has_own_data(x->d))
 		return;
 	if (!slot_step_reached(x,
 			       maintenance_backup_resumes(x->store, x->svc, x->d, x->step->now_ns)))
@@ -231,9 +230,7 @@ static bool expired_must_wait(struct slot_step *x, struct slot_cleanup *left)
 {
 	const struct node *n = store_node(x->store, left->node);
 
-	if (n->description.feature_level < FEATURE_EXPIRY)
-		str_set(&left->error, "its version of Shoal is too old; upgrade it");
-	else if (n->status.state == NODE_READY)
+	if (n->status.state == NODE_READY)
 		return stack_volumes_are_busy(x->store, x->d->stack, left->node) &&
 		       !slot_step_reached(x, x->step->now_ns + NS_PER_SEC);
 	return true;
@@ -304,10 +301,8 @@ static struct slot_data *slot_adopt(struct controller_volumes *c, const struct s
 				    const char *id)
 {
 	uint64_t slot = strtoull(strchr(id, '.') + 1, NULL, 10);
-	const struct cluster *cluster = store_cluster(x->store);
 
-	if (!x->svc || !sticky_node(x->svc->sticky, slot) || !cluster ||
-	    cluster->feature_level < FEATURE_SLOT_DATA ||
+	if (!x->svc || !sticky_node(x->svc->sticky, slot) ||
 	    (!service_protection(x->store, x->svc).standby_ns &&
 	     !slot_has_schedule(x->store, x->svc, slot)))
 		return NULL;

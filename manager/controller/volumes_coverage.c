@@ -18,7 +18,6 @@
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_paths.h"
-#include "model/value/features.h"
 #include "model/value/labels.h"
 
 /* Returns the report of the slot's node, or NULL if it may predate the latest operation. */
@@ -87,8 +86,7 @@ bool restore_rejects_backup(const struct slot_operation *op, const struct slot_b
 
 void backup_reject(struct slot_step *x)
 {
-	if (x->d->backup && slot_has_schedule(x->store, x->svc, x->d->slot) &&
-	    store_cluster(x->store)->feature_level >= FEATURE_BACKUP_CHECKS)
+	if (x->d->backup && slot_has_schedule(x->store, x->svc, x->d->slot))
 		gap_open(x, x->d->backup, BACKUP_GAP_RESTORE);
 }
 
@@ -97,8 +95,7 @@ void backup_coverage_step(struct slot_step *x, struct slot_backup *b)
 	const struct swarm_repository *r = store_repository(x->store);
 	bool changed;
 
-	if (!r || !x->svc || x->d->error ||
-	    store_cluster(x->store)->feature_level < FEATURE_BACKUP_CHECKS)
+	if (!r || !x->svc || x->d->error)
 		return;
 	if (b->succeeded || b->running) {
 		changed = covered_update(x, b);

@@ -59,21 +59,6 @@ static bool writers_ended_cleanly(const struct writers *w)
 }
 
 /*
- * Returns whether the node would get and understand an order for a last copy. Older managers only
- * ignore its state, so the swarm's feature level is not raised for it.
- */
-static bool last_copy_is_supported(const struct store *s, const struct node *own)
-{
-	const struct node *n;
-	struct store_walk w;
-
-	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
-		if ((n == own || n->manager) && n->description.feature_level < FEATURE_LAST_COPY)
-			return false;
-	return true;
-}
-
-/*
  * Returns the last copy's next state, which may lead to another one. An order to stop counts as a
  * stop, because the node may carry it out and be switched off before it reports that.
  */
@@ -103,9 +88,7 @@ static enum last_copy_state last_copy_next(const struct slot_step *x, const stru
 	case LAST_COPY_COMPLETE:
 		return w->running ? LAST_COPY_NONE : LAST_COPY_COMPLETE;
 	default:
-		if (last_copy_is_supported(x->store, n))
-			return LAST_COPY_COPYING;
-		return w->running ? LAST_COPY_NONE : LAST_COPY_UNAVAILABLE;
+		return LAST_COPY_COPYING;
 	}
 }
 

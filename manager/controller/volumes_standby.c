@@ -184,13 +184,6 @@ static bool standby_is_awaited(const struct slot_step *x, const struct slot_ref 
 	return false;
 }
 
-static bool node_knows_groups(const struct store *s, const char *id)
-{
-	const struct node *n = store_node(s, str_or_empty(id));
-
-	return !n || n->description.feature_level >= FEATURE_VOLUME_GROUPS;
-}
-
 /* Returns whether `from`, another member or a removed service's slot, has a copy for this one. */
 static bool standby_is_offered(const struct slot_step *x, const struct slot_data *from)
 {
@@ -199,8 +192,7 @@ static bool standby_is_offered(const struct slot_step *x, const struct slot_data
 
 	if (!has_complete_copy(from) || slot_operation_of(from) || from->takeover != d->takeover ||
 	    !str_same(from->stack, d->stack) || !str_same(from->node, d->node) ||
-	    !node_knows_groups(x->store, d->node) ||
-	    !node_knows_groups(x->store, from->standby->node) || slot_lease_must_stay(x, from))
+	    slot_lease_must_stay(x, from))
 		return false;
 	return svc && !svc->pending_delete
 		       ? slot_data_covers(d, from->service, from->slot) &&
@@ -306,10 +298,7 @@ void standby_step(struct slot_step *x)
 		failover_step(x, d->standby);
 		return;
 	}
-	if (store_node(x->store, d->node)->description.feature_level < FEATURE_SLOT_DATA)
-		str_set(&d->standby->error, "its node runs a version of Shoal that cannot copy "
-					    "volumes; upgrade it");
-	else if (d->volumes.n || d->standby->node)
+	if (d->volumes.n || d->standby->node)
 		standby_node_step(x, d->standby);
 	lease_step(x, d->standby);
 }

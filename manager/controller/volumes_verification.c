@@ -108,7 +108,6 @@ static void verification_schedule(struct slot_step *x, struct slot_verification 
 	auto_free char *id = NULL;
 
 	if ((!scheduled && !again) || !node_id_is_ready(x->store, x->d->node) ||
-	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_VERIFICATION ||
 	    verification_interruption(x, &(struct slot_verification){0}) ||
 	    !slot_has_wanted_task(x))
 		return;

@@ -16,7 +16,6 @@
 #include "manager/rules/removed_services.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
-#include "model/value/features.h"
 
 #define REPORTS_AFTER_DELETION 30
 /* The first report may precede the removal of tasks that were deleted before this manager ran. */
@@ -114,8 +113,6 @@ bool log_archives_may_hold(const struct log_archives *a, const struct node *n, c
 {
 	const struct holder *h = holder_find(a, n->o.id);
 
-	if (n->description.feature_level < FEATURE_LOG_ARCHIVE)
-		return false;
 	return !h || h->reports < REPORTS_TO_TRUST ||
 	       (service ? held_find(h, service) != NULL : h->services.n > 0);
 }

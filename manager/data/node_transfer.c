@@ -155,16 +155,10 @@ static const char *node_title(const struct node *node)
 	return str_is_set(node->description.hostname) ? node->description.hostname : node->o.id;
 }
 
-int node_transfer_check(const struct node *node, const struct transfer_request *request,
-			struct err *e)
+int node_transfer_check(const struct node *node, struct err *e)
 {
 	if (node->status.state == NODE_DOWN)
 		return err_set(e, -EHOSTUNREACH, "node %.64s is down; try again when it is back",
-			       node_title(node));
-	if (node->description.feature_level < transfer_request_level(request))
-		return err_set(e, -ENOSYS,
-			       "node %.64s runs a version of Shoal that is too old for this "
-			       "request; upgrade it",
 			       node_title(node));
 	return 0;
 }
@@ -175,7 +169,7 @@ int node_transfer_start(struct manager *m, const struct node *node,
 {
 	static const struct transfer_ops ops = {relay_on_data, relay_on_acknowledged,
 						relay_on_client_closed};
-	int rc = node_transfer_check(node, request, e);
+	int rc = node_transfer_check(node, e);
 	struct node_transfer *t;
 
 	if (rc < 0)

@@ -8,9 +8,8 @@
 
 struct manager;
 
-/* Returns -EHOSTUNREACH if the node is down, or -ENOSYS if it is too old for the request. */
-int node_transfer_check(const struct node *node, const struct transfer_request *request,
-			struct err *e);
+/* Returns -EHOSTUNREACH if the node is down. */
+int node_transfer_check(const struct node *node, struct err *e);
 /*
  * Joins `client` to a server on the node, and copies `request`. Fails like node_transfer_check().
  * Later, the transfer closes with -ETIMEDOUT if the node does not connect, and with -ENOTCONN if

@@ -44,22 +44,14 @@ static void part_on_missing(struct part *p)
 /* Adds a part for the node if it runs the proxy and has none. A `late` one has no old entries. */
 static void node_add(struct service_logs *l, const struct node *n, bool late)
 {
-	bool able = n->description.feature_level >= FEATURE_PROXY_FRONT;
-	const char *state = able ? "read" : "too old";
 	struct data_request *r;
 	struct part *p;
 
-	if (!proxy_node_selected(manager_store(l->manager), n) ||
-	    str_same(strmap_get(&l->nodes, n->o.id), state))
+	if (!proxy_node_selected(manager_store(l->manager), n) || strmap_get(&l->nodes, n->o.id))
 		return;
-	strmap_set(&l->nodes, n->o.id, state);
+	strmap_set(&l->nodes, n->o.id, "");
 	p = logs_part_new(l, n->o.id);
 	p->caught_up = late;
-	p->ended = !able;
-	if (!able) {
-		part_warn(p, "its version of Shoal has no access log; run `shoal node upgrade`");
-		return;
-	}
 	r = &p->pending.request;
 	r->kind = DATA_KIND_ACCESS_LOG;
 	r->all |= late;
@@ -68,10 +60,6 @@ static void node_add(struct service_logs *l, const struct node *n, bool late)
 	r->access->hide_ui = l->options.hide_ui;
 	r->access->limited = l->service || access_is_scoped(l->options.token);
 	logs_services_list(l, &r->access->services);
-	if (r->until && !r->all && n->description.feature_level < FEATURE_KEPT_LOGS)
-		part_warn(p,
-			  "its version of Shoal counts the last entries from the end of its log, "
-			  "so some may be missing; run `shoal node upgrade`");
 	logs_part_request(p);
 }
 

@@ -263,10 +263,6 @@ static void live_on_recv(struct stream *s, const struct frame_view *f, void *dat
 	case DATA_EXIT:
 		exit_read(x, f);
 		break;
-	case DATA_END: /* an older node treated this as a request for logs */
-		live_broken(x, -ENOSYS,
-			    "the task's node runs a version that is too old for exec in tasks");
-		break;
 	default: /* from a later version */
 		break;
 	}

@@ -205,7 +205,7 @@ static void installed_volumes_report(struct loss *l, const struct slot_data *d)
 
 	if (!n)
 		return;
-	/* An older leader stores the report in the node's description. */
+	/* A report that no leader has migrated yet is in the node's description. */
 	old = n->description.volumes ? &n->o : store_get(l->store, KIND_NODE_VOLUMES, n->o.id);
 	edit = old ? object_clone(old) : object_new(KIND_NODE_VOLUMES, n->o.id, l->now);
 	has = n->description.volumes ? ((struct node *)edit)->description.volumes

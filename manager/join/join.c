@@ -16,6 +16,7 @@
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/rules/cluster/autolock.h"
 #include "manager/rules/encryption_state.h"
+#include "manager/rules/node_level.h"
 #include "model/swarm/trust.h"
 
 #define JOINS_MAX 256     /* concurrent join requests */
@@ -69,8 +70,8 @@ static void join_reply(struct join *j, int status, const char *message)
 
 static void join_refuse(struct join *j, const struct err *e)
 {
-	/* A node of that level now checks its ciphers, and repeats the request. */
-	if (e->code != JOIN_MUST_ENCRYPT || j->request.feature_level < FEATURE_ENCRYPT_ALL)
+	/* The node now checks its ciphers, and repeats the request. */
+	if (e->code != JOIN_MUST_ENCRYPT)
 		log_warn("rejected a join request from %s: %s", stream_peer(j->stream)->address,
 			 err_text(e));
 	join_reply(j, e->code, err_text(e));
@@ -176,10 +177,14 @@ static int join_issue(struct join *j, struct err *e)
 	rc = node_availability_parse(r->availability, &j->availability, e);
 	if (rc < 0)
 		return rc;
+	if (node_level_check(&(struct node_description){.hostname = r->hostname,
+							.feature_level = r->feature_level},
+			     e) < 0)
+		return e->code;
 	if (cluster->encrypted && !r->can_encrypt)
 		return err_set(e, JOIN_MUST_ENCRYPT,
-			       "the swarm encrypts all traffic between nodes, which this node's "
-			       "version of Shoal cannot do: upgrade the node");
+			       "the swarm encrypts all traffic between nodes, so this node must "
+			       "check its ciphers first");
 	stream_address_ip(stream_peer(j->stream)->address, source);
 	if (encryption_join_check(manager_store(m), r->data_addr ? r->data_addr : source, e) < 0)
 		return e->code;

@@ -56,7 +56,6 @@ static int test_step(struct encryption_switch *w, const struct store *s, bool ti
 	int rc;
 
 	if (!w->failure.code) {
-		/* An older leader does not know the request, so check the members here too. */
 		rc = running ? encryption_test_check(s, timed_out, &why)
 			     : encryption_members_check(s, &why);
 		if (rc == -EINPROGRESS)

@@ -24,10 +24,7 @@ enum forward_frame { FORWARD_REQUEST = 1, FORWARD_RESPONSE = 2 }; /* see also en
 struct forward_request {
 	uint64_t id;
 	struct control_request request;
-	/*
-	 * Takes the place of `request` if the caller has a token. An older leader would ignore the
-	 * caller and act as admin. This way it sees only an empty request, which it refuses.
-	 */
+	/* Takes the place of `request` if the caller has a token. Release 0.4.0 sends it too. */
 	struct control_request *token_request;
 	struct table_rest *rest;
 };
@@ -103,16 +100,10 @@ static void forward_release(struct forward *f)
 	free(f);
 }
 
-/* Returns the stream feature that a type of note requires, or 0 if the frame is not a note. */
-static unsigned note_feature(unsigned type)
+static bool frame_is_note(unsigned type)
 {
-	if (type == FORWARD_SHARING)
-		return STREAM_FEATURE_SHARING;
-	if (type == FORWARD_USAGE)
-		return STREAM_FEATURE_USAGE;
-	if (type == FORWARD_TRACING)
-		return STREAM_FEATURE_TRACING;
-	return type == FORWARD_DRAINING ? STREAM_FEATURE_DRAINING : 0;
+	return type == FORWARD_SHARING || type == FORWARD_USAGE || type == FORWARD_TRACING ||
+	       type == FORWARD_DRAINING;
 }
 
 /* The follower's side */
@@ -177,7 +168,7 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 	struct forward_out *out;
 	struct err e = ERR_INIT;
 
-	if (note_feature(v->type)) {
+	if (frame_is_note(v->type)) {
 		f->config.noted(f->config.arg, true, v);
 		return;
 	}
@@ -316,7 +307,7 @@ static void forward_peer_recv(struct stream *s, const struct frame_view *v, void
 
 	if (p->forward->closing)
 		return;
-	if (note_feature(v->type)) {
+	if (frame_is_note(v->type)) {
 		p->forward->config.noted(p->forward->config.arg, false, v);
 		return;
 	}
@@ -391,8 +382,6 @@ static int note_send(struct stream *s, enum forward_note kind, const void *p, si
 {
 	if (!s || !stream_writable(s))
 		return -EAGAIN;
-	if (!(stream_peer(s)->features & note_feature(kind)))
-		return -ENOTSUP;
 	return stream_send_copy(s, (uint16_t)kind, p, n);
 }
 

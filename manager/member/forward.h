@@ -64,7 +64,7 @@ enum forward_note {
 };
 /*
  * Send a note to the leader, or to all followers. It is dropped if the stream is down or under
- * backpressure (-EAGAIN), or if the peer is too old for this kind of note (-ENOTSUP).
+ * backpressure (-EAGAIN).
  */
 int forward_note_leader(struct forward *f, enum forward_note kind, const void *p, size_t n);
 void forward_note_followers(struct forward *f, enum forward_note kind, const void *p, size_t n);

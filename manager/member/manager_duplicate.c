@@ -3,7 +3,7 @@
  * cloned.
  *
  * The machine that came first keeps the identity until its node is down; the second is refused.
- * Machines are told apart by struct stream_machine, which earlier releases do not send.
+ * Machines are told apart by struct stream_machine.
  */
 #include <string.h>
 

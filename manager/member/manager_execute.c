@@ -135,21 +135,8 @@ int manager_call_write(struct manager_call *c, const struct control_request *r, 
 	return replica_write(c->manager->replica, &c->op, e);
 }
 
-/* Returns whether the request is a client's write from a manager too old to name its caller. */
-static bool caller_is_missing(struct manager *m, const char *sender,
-			      const struct control_request *r)
-{
-	const struct node *n = store_node(manager_store(m), sender);
-
-	return !r->caller && control_is_audited(r->op) && n &&
-	       n->description.feature_level < FEATURE_ACCESS;
-}
-
 void manager_serve(struct manager *m, struct forward_in *in, const struct control_request *r)
 {
-	struct caller unknown = {.kind = CALLER_UNKNOWN,
-				 .node = (char *)(uintptr_t)forward_sender(in)};
-	struct control_request named = *r; /* shallow copy */
 	struct err e = ERR_INIT;
 
 	if (!raft_node_is_leader(replica_raft(m->replica))) {
@@ -158,7 +145,5 @@ void manager_serve(struct manager *m, struct forward_in *in, const struct contro
 				NULL, &e);
 		return;
 	}
-	if (caller_is_missing(m, unknown.node, r))
-		named.caller = &unknown;
-	(void)manager_control(m, &named, served, in);
+	(void)manager_control(m, r, served, in);
 }

@@ -39,28 +39,6 @@ static bool netmap_node_lives(const struct node *n)
 	return n && n->status.state != NODE_DOWN;
 }
 
-/* Returns whether the node is too old to encrypt the routing mesh. `n` may be NULL. */
-static bool node_ignores_ingress(const struct node *n)
-{
-	return n && n->description.feature_level < FEATURE_INGRESS;
-}
-
-static bool node_has_paths(const struct node *n)
-{
-	return n && n->description.feature_level >= FEATURE_PROXY;
-}
-
-static bool node_has_named_paths(const struct node *n)
-{
-	return n->description.feature_level >= FEATURE_NAMED_ROUTES;
-}
-
-/* A node that would send in plain text is left out of an encrypted mesh. */
-static uint32_t netmap_node_number(const struct netmap *m, const struct node *n)
-{
-	return m->mesh_encrypted && node_ignores_ingress(n) ? 0 : node_mesh_number(n);
-}
-
 static struct session_peer task_peer(const struct placed_task *x)
 {
 	const struct task *t = x->task;
@@ -138,12 +116,8 @@ static void task_routes_set(const struct placed_task *x, struct session_peer *pe
 {
 	auto_route_targets targets = frontend_route_targets(x->service, x->task->template_version);
 
-	LIST_EACH (t, &targets) {
-		if (!t->route)
-			peer->route_port = t->port;
-		if (!t->route || node_has_named_paths(x->node))
-			table_copy(&route_target_table, LIST_ADD(&peer->routes), t);
-	}
+	LIST_EACH (t, &targets)
+		table_copy(&route_target_table, LIST_ADD(&peer->routes), t);
 	peer->routed = peer->routes.n > 0;
 }
 
@@ -165,9 +139,9 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 		return;
 	}
 	peer = task_peer(&x);
-	peer.node_number = netmap_node_number(m, x.node);
+	peer.node_number = node_mesh_number(x.node);
 	peer.leaving = !task_is_wanted(t);
-	if (routed && node_has_paths(x.node))
+	if (routed && x.node)
 		task_routes_set(&x, &peer);
 	peer.node_down = peer.routed && !netmap_node_lives(x.node);
 	peer.on_trial = routed && task_is_canary(t);
@@ -252,7 +226,7 @@ static void node_entry_renew(struct netmap *m, const char *id, const struct node
 {
 	struct session_peer peer;
 
-	if (!n || !m->mesh_frontends || !netmap_node_number(m, n)) {
+	if (!n || !m->mesh_frontends || !node_mesh_number(n)) {
 		netmap_remove(m, SESSION_MESH, id);
 		return;
 	}
@@ -264,15 +238,12 @@ static void node_entry_renew(struct netmap *m, const char *id, const struct node
 
 #define UPLINK_ANY UINT32_MAX
 
-/*
- * Returns the node's limit on the swarm's MTU. A live node of an earlier release gives 0, which
- * lifts the limit: it keeps its own MTU, so lowering the others' would lose its large packets.
- */
+/* Returns the node's limit on the swarm's MTU. */
 static uint32_t node_uplink(const struct node *n)
 {
 	if (n && n->description.uplink_mtu)
 		return MAX_OF(n->description.uplink_mtu, (uint32_t)LIMIT_UPLINK_MTU_MIN);
-	return netmap_node_lives(n) && n->description.session_version ? 0 : UPLINK_ANY;
+	return UPLINK_ANY;
 }
 
 static void uplinks_count(struct netmap *m, uint32_t uplink)
@@ -288,7 +259,7 @@ static void uplinks_entry_renew(struct netmap *m)
 {
 	uint32_t least = m->uplink_least;
 
-	if (least && least != UPLINK_ANY)
+	if (least != UPLINK_ANY)
 		netmap_put(m, SESSION_MESH,
 			   &(struct session_peer){.task = xstrdup(SESSION_UPLINKS),
 						  .uplink_mtu = least});
@@ -329,9 +300,6 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 	       netmap_node_lives(a) == netmap_node_lives(b) &&
 	       a->description.withdrawn == b->description.withdrawn &&
 	       node_mesh_number(a) == node_mesh_number(b) &&
-	       node_ignores_ingress(a) == node_ignores_ingress(b) &&
-	       node_has_paths(a) == node_has_paths(b) &&
-	       node_has_named_paths(a) == node_has_named_paths(b) &&
 	       table_equal(&node_spec_table, &a->spec, &b->spec);
 }
 
@@ -360,7 +328,6 @@ static void netmap_node_event(struct netmap *m, const char *id, const struct nod
 
 void netmap_ingress_set(struct netmap *m, const struct network *n)
 {
-	m->mesh_encrypted = n && network_is_encrypted(&n->spec);
 	if (n)
 		netmap_put(m, SESSION_MESH,
 			   &(struct session_peer){.task = xstrdup(SESSION_INGRESS),
@@ -372,19 +339,10 @@ void netmap_ingress_set(struct netmap *m, const struct network *n)
 static void netmap_network_event(struct netmap *m, const struct network *old,
 				 const struct network *cur)
 {
-	bool was_encrypted = m->mesh_encrypted;
-	const struct node *n;
-	struct store_walk w;
-
 	if (old && !cur)
 		netmap_drop(m, old->o.id);
 	if (network_is_ingress(old) || network_is_ingress(cur))
 		netmap_ingress_set(m, store_ingress(m->store));
-	if (was_encrypted == m->mesh_encrypted)
-		return;
-	for (store_walk_kind(&w, m->store, KIND_NODE); (n = store_walk_next(&w));)
-		if (node_ignores_ingress(n))
-			node_entries_renew(m, n->o.id, n);
 }
 
 /* Services */

@@ -59,7 +59,6 @@ struct netmap {
 	struct net *nets;
 	uint64_t changes;
 	size_t mesh_frontends;    /* number of services in the mesh table */
-	bool mesh_encrypted;      /* the ingress network is encrypted */
 	bool proxy;               /* the HTTP proxy is enabled */
 	uint32_t uplink_least;    /* the smallest uplink MTU of any node */
 	size_t uplink_nodes;      /* how many nodes have it */

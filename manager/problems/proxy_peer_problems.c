@@ -57,15 +57,6 @@ void proxy_peer_problems(const struct store *s, const struct node *n,
 			       problem_node_name(s, n).text);
 	if (status && str_is_set(status->claimed_route))
 		undeclared_peer_report(s, n, status->claimed_route, sink);
-	if (status && settings->front.services.n &&
-	    n->description.feature_level < FEATURE_TRUSTED_TASKS)
-		problem_report(sink,
-			       &(struct problem_draft){.code = PROBLEM_PROXY_UNSUPPORTED,
-						       .object = &n->o,
-						       .key = "trusted-services",
-						       .message = "It trusts none of their tasks."},
-			       "Node %s is too old for trusted services",
-			       problem_node_name(s, n).text);
 }
 
 static bool any_node_has_claims(const struct store *s)

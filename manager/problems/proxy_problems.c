@@ -251,48 +251,14 @@ void traffic_problems(const struct store *s, const struct service *service,
 			       service->spec.name);
 }
 
-/* This visits every route, but only for a node of an older release. */
-static bool node_refuses_routes(const struct store *s, const struct node *n)
-{
-	const uint32_t level = n->description.feature_level;
-	const struct service *service;
-	struct store_search w;
-
-	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_ROUTED));
-	while (level < FEATURE_LEVEL && (service = store_search_next(&w))) {
-		auto_routes routes = {0};
-
-		(void)proxy_routes_read(&service->spec.labels, &routes, NULL);
-		LIST_EACH (r, &routes)
-			if (proxy_route_level(r) > level)
-				return true;
-	}
-	return false;
-}
-
 bool proxy_node_problems(const struct store *s, const struct node *n, bool scoped,
 			 const struct problem_sink *sink)
 {
 	const struct proxy_status *status = n->description.proxy;
 	struct problem_draft d = {.code = PROBLEM_PROXY_FAILING, .object = &n->o};
 
-	if (n->status.state == NODE_DOWN || !proxy_node_matches(s, n))
+	if (n->status.state == NODE_DOWN || !proxy_node_selected(s, n))
 		return false;
-	if (!proxy_node_selected(s, n)) {
-		d.code = PROBLEM_PROXY_UNSUPPORTED;
-		if (n->status.state == NODE_READY) /* a joining node has not reported its version */
-			problem_report(sink, &d, "Node %s is too old for the proxy",
-				       problem_node_name(s, n).text);
-		return false;
-	}
-	if (node_refuses_routes(s, n))
-		problem_report(sink,
-			       &(struct problem_draft){
-				       .code = PROBLEM_PROXY_UNSUPPORTED,
-				       .object = &n->o,
-				       .message = "It responds with status 401 for the routes that "
-						  "use a newer feature."},
-			       "Node %s is too old for some routes", problem_node_name(s, n).text);
 	if (status && str_is_set(status->blocked))
 		problem_report(
 			sink,

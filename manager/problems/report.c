@@ -114,10 +114,6 @@ static const struct {
 		{"proxy-no-node",
 		 "Label a node, or change the constraints with `shoal proxy enable --constraint`.",
 		 false},
-	[PROBLEM_PROXY_UNSUPPORTED] =
-		{"proxy-unsupported",
-		 "Run `shoal node upgrade`, and keep the node's address out of DNS until then.",
-		 false},
 	[PROBLEM_PROXY_PORT_BUSY] = {"proxy-port-busy",
 				     "`ss -ltnp` on the node shows which program has the port. The "
 				     "proxy takes it once it is free.",

@@ -106,54 +106,22 @@ static void path_report(struct problem_scan *s, const struct node *n, const stru
 	problem_report(&s->sink, &d, "The proxy cannot reach a task of %s", svc->spec.name);
 }
 
-static bool node_lacks_paths(const struct node *n, const struct service *svc)
-{
-	auto_route_targets targets = frontend_route_targets(svc, svc ? svc->template_version : 0);
-
-	LIST_EACH (t, &targets)
-		if (n->description.feature_level <
-		    (t->route ? FEATURE_NAMED_ROUTES : FEATURE_PROXY))
-			return true;
-	return false;
-}
-
-/* Reports the routed tasks of a node that has no paths for the proxy. */
-static void old_node_report(struct problem_scan *s, const struct node *n)
-{
-	static const struct path_problem too_old = {
-		"gets no requests, because that node's version of Shoal is too old",
-		"Upgrade or drain that node."};
-	const struct task *t;
-	struct store_walk w;
-
-	if (n->description.feature_level >= FEATURE_NAMED_ROUTES || !proxy_enabled(s->view))
-		return;
-	for (store_walk_node_tasks(&w, s->view, n->o.id); (t = store_walk_next(&w)); s->visits++) {
-		const struct service *svc = store_service(s->view, t->service);
-
-		if (task_is_live(t) && node_lacks_paths(n, svc) && scan_selects(s, svc) &&
-		    idset_add(&s->closed, svc->o.id))
-			path_report(s, n, svc, t, &too_old);
-	}
-}
-
-/* An older leader may have placed tasks with probes or the like on a node that ignores them. */
+/* An older leader may have placed tasks with newer settings on a node that ignores them. */
 static void ignored_settings_report(struct problem_scan *s, const struct node *n)
 {
 	const struct task *t;
 	struct store_walk w;
 
-	if (n->description.feature_level >= FEATURE_PROBES)
+	if (n->description.feature_level >= FEATURE_LEVEL)
 		return;
 	for (store_walk_node_tasks(&w, s->view, n->o.id); (t = store_walk_next(&w)); s->visits++) {
 		const struct service *svc = store_service(s->view, t->service);
 		const struct template *tpl =
 			store_template(s->view, t->service, t->template_version);
-		struct problem_draft d = {.code = PROBLEM_SETTING_IGNORED,
-					  .message =
-						  "Its node's version of Shoal ignores probes and "
-						  "other newer settings.",
-					  .task = t->o.id};
+		struct problem_draft d = {
+			.code = PROBLEM_SETTING_IGNORED,
+			.message = "Its node's version of Shoal ignores newer settings.",
+			.task = t->o.id};
 
 		if (!task_is_live(t) || t->status.state < TASK_ASSIGNED || !svc || !tpl ||
 		    task_spec_feature_level(&tpl->spec) <= n->description.feature_level ||
@@ -219,7 +187,6 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	if (!s->query.service)
 		node_encryption_problems(s->view, n, &s->sink);
 	tunnel_problems(&s->tunnels, s->view, usage, n, &s->sink);
-	old_node_report(s, n);
 	ignored_settings_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
 		return;

@@ -63,8 +63,6 @@ static const char *slot_obstacle(const struct slot_survey *x)
 		return "the swarm has reached its limit of slots with backups or standby copies";
 	if (!node_id_is_ready(x->store, d->node))
 		return "its node is not ready";
-	if (store_node(x->store, d->node)->description.feature_level < FEATURE_SLOT_DATA)
-		return "its node runs a version of Shoal that cannot copy volumes";
 	return d->error;
 }
 
@@ -382,7 +380,7 @@ static void repository_run_check(const struct repository_run *run, const char *k
 	struct problem_draft d = {
 		.code = PROBLEM_REPOSITORY_FAILING, .key = key, .message = run->error};
 
-	if (str_same(key, "prune") && repository_run_error(run) != REPOSITORY_ERROR_LOCKED)
+	if (str_same(key, "prune") && run->code != REPOSITORY_ERROR_LOCKED)
 		d.advice = "Shoal tries again. If the server refuses removals on purpose, repeat "
 			   "`shoal backup enable` with --append-only.";
 	if (run->error)

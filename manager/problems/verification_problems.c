@@ -38,8 +38,6 @@ static const char *overdue_cause(const struct store *s, const struct slot_data *
 		return "its node is not ready";
 	if (n->spec.availability == AVAILABILITY_DRAIN)
 		return "its node is drained";
-	if (n->description.feature_level < FEATURE_VERIFICATION)
-		return "its node runs a version of Shoal that cannot verify backups";
 	if (v->running)
 		return v->node ? "a verification is still running"
 			       : "it is waiting for another verification";

@@ -70,7 +70,6 @@ static void rollback_mark_send(struct raft_link *l, struct stream *s, bool diall
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
 	if (l->closing || !l->config.rollback_mark || !s ||
-	    !(stream_peer(s)->features & STREAM_FEATURE_ROLLBACK_MARKS) ||
 	    !l->config.rollback_mark(l->config.arg, stream_peer(s)->node_id, &own))
 		return;
 	/* Omit the log position: later messages on our dialled stream could overtake this mark. */

@@ -220,6 +220,7 @@ static void on_leadership(void *arg, bool leader, uint64_t term)
 	struct replica *r = arg;
 
 	timekeeper_reset(&r->time);
+	r->migration = (struct store_migration){0};
 	measures_clear(&r->measures);
 	replica_controllers_stop(r);
 	if (r->leading) {

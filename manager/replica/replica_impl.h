@@ -5,6 +5,7 @@
 
 #include "base/limits/ids.h"
 #include "manager/controller/measures.h"
+#include "manager/controller/store_migrate.h"
 #include "manager/replica/replica.h"
 #include "manager/replica/timekeeper.h"
 
@@ -24,6 +25,7 @@ struct replica {
 	size_t controller_next; /* round-robin, so that no controller is starved */
 	bool leading, closing;  /* `leading` is set once writes are accepted */
 	struct timekeeper time;
+	struct store_migration migration;
 	struct world_timer clock; /* checks the cluster time even when idle */
 	int64_t too_large_ns;     /* when the "too large" error was last logged */
 	struct store_watch watch;

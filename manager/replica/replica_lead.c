@@ -180,7 +180,7 @@ uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t term)
 	if (from > 0)
 		return 1;
 	store_mark(p->view);
-	right = time_is_right(r, &step);
+	right = time_is_right(r, &step) && !store_migrate(&r->migration, &step);
 	step.gap = r->time.gap;
 	step.clock = replica_clock_mark(r, step.now_ns);
 	if (!right)

@@ -71,7 +71,7 @@ static int zone_secret_check(const struct store *view, const char *name, bool fo
 int dns_zones_prepare(const struct store *view, struct strs *entries, bool for_records,
 		      struct err *e)
 {
-	const char *flag = for_records ? DNS_RECORDS_FEATURE : ACME_DNS_FEATURE;
+	const char *flag = for_records ? "--dns-records" : "--acme-dns";
 
 	if (entries->n > LIMIT_ACME_DNS_ZONES)
 		return err_set(e, -EINVAL, "%s can name at most %d zones", flag,

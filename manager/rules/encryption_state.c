@@ -79,11 +79,6 @@ static bool node_is_down(const struct cluster *c, const struct node *n)
 	return n->status.state == NODE_DOWN;
 }
 
-static bool node_is_old(const struct cluster *c, const struct node *n)
-{
-	return n->description.feature_level < FEATURE_ENCRYPT_ALL;
-}
-
 /* Returns whether the node has reported that it cannot encrypt, for the test or the setting. */
 static bool node_is_unable(const struct cluster *c, const struct node *n)
 {
@@ -155,8 +150,8 @@ int encryption_join_check(const struct store *s, const char *addr, struct err *e
 
 int encryption_members_check(const struct store *s, struct err *e)
 {
-	auto_node_list down = nodes_select(s, node_is_down), old = nodes_select(s, node_is_old);
-	auto_free char *down_names = nodes_name(&down), *old_names = nodes_name(&old);
+	auto_node_list down = nodes_select(s, node_is_down);
+	auto_free char *down_names = nodes_name(&down);
 
 	if (store_count(s, KIND_NODE) > LIMIT_ENCRYPTION_TEST_NODES)
 		return err_set(e, -EBUSY,
@@ -169,10 +164,6 @@ int encryption_members_check(const struct store *s, struct err *e)
 			       "`shoal node rm`",
 			       down_names, down.n > 1 ? "are" : "is", down.n > 1 ? "them" : "it",
 			       down.n > 1 ? "them" : "it");
-	if (old.n)
-		return err_set(e, -EBUSY,
-			       "%s %s an older release of Shoal: run `shoal node upgrade` first",
-			       old_names, old.n > 1 ? "run" : "runs");
 	return 0;
 }
 
@@ -353,7 +344,6 @@ void encryption_turn_on(struct cluster *c)
 	c->encrypted = true;
 	c->plain_accepted = c->plain_restored = false;
 	c->encryption_test = 0;
-	c->feature_level = MAX_OF(c->feature_level, FEATURE_ENCRYPT_ALL);
 }
 
 int encryption_confirmed_check(const struct store *s, bool timed_out, struct err *e)

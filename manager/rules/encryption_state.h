@@ -24,7 +24,7 @@ int encryption_automatic_check(const struct store *s, struct err *e);
 /* Edits a copy of the cluster object after a test has passed. */
 void encryption_turn_on(struct cluster *c);
 
-/* Returns -EBUSY if the swarm is too large for a test, or a node is down or too old. */
+/* Returns -EBUSY if the swarm is too large for a test, or a node is down. */
 int encryption_members_check(const struct store *s, struct err *e);
 
 /*

@@ -11,7 +11,6 @@
 #include "manager/rules/slot_volumes.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/deployment.h"
-#include "model/value/features.h"
 #include "model/value/shipped.h"
 #include "model/wire/share.h"
 
@@ -189,23 +188,6 @@ static const struct image_backups *records_of(const struct store *s)
 	return store_repository(s)->images ? store_repository(s)->images : &none;
 }
 
-/*
- * Saving begins once all managers can do it. It does not raise the swarm's feature level, because
- * an older leader would keep both the records and the snapshots.
- */
-static bool saving_has_begun(const struct store *s)
-{
-	const struct node *n;
-	struct store_search w;
-
-	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
-	while (!store_repository(s)->images && (n = store_search_next(&w)))
-		if (n->spec.role == ROLE_MANAGER &&
-		    n->description.feature_level < FEATURE_IMAGE_BACKUPS)
-			return false;
-	return true;
-}
-
 /* Returns when a record without a snapshot is tried. The delay doubles with each failure. */
 static int64_t retry_time(const struct image_backup *b, int64_t now_ns, int64_t delay_ns)
 {
@@ -229,8 +211,7 @@ static int64_t next_find(const struct store *s, int64_t now_ns, int64_t delay_ns
 	struct image_backup next = {0}; /* borrows its strings */
 	int64_t due = INT64_MAX;
 
-	if (saving_has_begun(s))
-		needed_images_find(s, &needed);
+	needed_images_find(s, &needed);
 	LIST_EACH (b, &records_of(s)->all)
 		if (!b->snapshot && (retries || !b->failures) &&
 		    retry_time(b, now_ns, delay_ns) < due) {
@@ -315,8 +296,7 @@ struct image_backups *image_backups_for_state(const struct store *s,
 	CLEANUP(needed_images_done) struct needed_images needed = {0};
 	struct image_backups *ret;
 
-	if (saving_has_begun(s))
-		needed_images_find(s, &needed);
+	needed_images_find(s, &needed);
 	if (!needed.n && !store_repository(s)->images)
 		return NULL;
 	ret = xcalloc(1, sizeof *ret);

@@ -44,7 +44,7 @@ void ingress_service_warn(const struct store *s, const struct service_spec *spec
 			LIMIT_LOOPBACK_RELAYS, count, spec->name);
 }
 
-/* A swarm that has older managers has never had the network, and publishes ports without it. */
+/* A new swarm accepts such a service before its first leader has created the network. */
 int ingress_service_check(const struct store *s, const struct service_spec *spec, struct err *e)
 {
 	const struct cluster *cluster = store_cluster(s);
@@ -74,26 +74,6 @@ static int ingress_spec_check(const struct network_spec *spec, struct err *e)
 	return 0;
 }
 
-/* An older node would run the mesh with its default MTU, and in plain text. */
-static int ingress_nodes_check(const struct store *s, const struct network_spec *spec,
-			       struct err *e)
-{
-	const struct node *n;
-	struct store_walk w;
-
-	if (!network_is_encrypted(spec) && !strmap_get(&spec->options, OPTION_MTU))
-		return 0;
-	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
-		if (n->description.feature_level < FEATURE_INGRESS)
-			return err_set(
-				e, -EINVAL,
-				"an ingress network with encryption or an MTU requires a "
-				"newer version of Shoal than node %s runs: upgrade or remove "
-				"that node first",
-				n->o.id);
-	return 0;
-}
-
 int ingress_create_check(const struct store *s, const struct network_spec *spec, struct err *e)
 {
 	const struct network *present = store_ingress(s);
@@ -106,7 +86,7 @@ int ingress_create_check(const struct store *s, const struct network_spec *spec,
 			       "rpc error: code = AlreadyExists desc = ingress network (%s) is "
 			       "already present: remove network %s first",
 			       present->o.id, present->spec.name);
-	return ingress_nodes_check(s, spec, e);
+	return 0;
 }
 
 int ingress_remove_check(const struct store *s, struct err *e)

@@ -83,7 +83,7 @@ bool maintenance_keeps_all(const struct swarm_repository *r)
 
 bool maintenance_is_postponed(const struct swarm_repository *r)
 {
-	return repository_run_error(&r->prune) == REPOSITORY_ERROR_LOCKED;
+	return r->prune.code == REPOSITORY_ERROR_LOCKED;
 }
 
 bool maintenance_repository_is_busy(const struct store *s)

@@ -22,12 +22,8 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 
 /* Returns -EINVAL, and names the nodes, if any is below the feature level that `what` needs. */
 int nodes_level_check(const struct store *view, uint32_t level, const char *what, struct err *e);
-/*
- * Returns -EINVAL if a node of this level must stay out, because the swarm encrypts everything or a
- * service has a network policy. Such a node would send plain text, or would neither filter its
- * tasks nor keep them from forging addresses.
- */
-int node_policy_level_check(const struct store *view, uint32_t level, struct err *e);
+/* Returns -EINVAL if the node is below FEATURE_LEVEL_MIN, and must get no session. */
+int node_level_check(const struct node_description *d, struct err *e);
 /*
  * Checks the level of the service labels that `spec` activates. Those that the stored service has
  * already pass, so that an old node that joins does not block its updates.

@@ -2,8 +2,8 @@
  * The identity providers of a swarm.
  *
  * A provider is stored once, as an object of KIND_OIDC_PROVIDER, and its rules name only its
- * issuer. Below FEATURE_OIDC_PROVIDERS each rule holds a copy of the provider's settings instead.
- * Such rules stay as they are until one of them, or their provider, is changed.
+ * issuer. Before release 0.4.0, each rule held a copy of the provider's settings instead. A
+ * manager sees such rules until a leader has migrated them (manager/controller/store_migrate.h).
  */
 #pragma once
 

@@ -24,7 +24,7 @@ const struct proxy_settings *proxy_enabled(const struct store *s)
 	return p && p->spec.enabled ? &p->spec : NULL;
 }
 
-bool proxy_node_matches(const struct store *s, const struct node *n)
+bool proxy_node_selected(const struct store *s, const struct node *n)
 {
 	const struct proxy_settings *settings = proxy_enabled(s);
 	struct constraints parsed;
@@ -35,14 +35,6 @@ bool proxy_node_matches(const struct store *s, const struct node *n)
 	matches = constraints_match(&parsed, n);
 	constraints_done(&parsed);
 	return matches;
-}
-
-bool proxy_node_selected(const struct store *s, const struct node *n)
-{
-	if (!n || n->description.feature_level < FEATURE_PROXY || !proxy_node_matches(s, n))
-		return false;
-	return n->description.feature_level >= FEATURE_PROXY_FRONT ||
-	       proxy_front_is_default(&store_proxy(s)->spec.front);
 }
 
 static const char *ui_host(const struct store *s)

@@ -12,14 +12,10 @@
 #include "model/swarm/proxy.h"
 #include "model/swarm/secret.h"
 
-#define PROXY_FEATURE "the HTTP proxy" /* its name in an error about feature levels */
-
 #define store_proxy(s) ((const struct swarm_proxy *)store_get(s, KIND_PROXY, PROXY_ID))
 /* Returns the settings, or NULL unless the proxy is enabled. */
 const struct proxy_settings *proxy_enabled(const struct store *s);
 /* Returns whether the proxy is enabled and its constraints match the node, which may be NULL. */
-bool proxy_node_matches(const struct store *s, const struct node *n);
-/* Returns whether the node runs the proxy: it matches, and its version is new enough. */
 bool proxy_node_selected(const struct store *s, const struct node *n);
 
 /*

@@ -11,7 +11,6 @@
 #include "manager/rules/slot_volumes.h"
 
 #define CHECK_ALL_PARTS UINT32_MAX
-#define CHECK_APPEND_ONLY_FEATURE "an append-only repository"
 
 /* The data that `restic check --read-data-subset n/t` reads. */
 struct check_subset {

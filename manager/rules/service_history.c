@@ -37,7 +37,7 @@ static const char *version_result(const struct service *s, char **ret_message)
 	return "failed";
 }
 
-/* An older leader changes a service without recording it, so the caller may be unknown. */
+/* Releases before 0.3.0 changed a service without recording it, so the caller may be unknown. */
 static struct version_origin version_origin_borrow(const struct service *s,
 						   const struct template *t)
 {

@@ -50,7 +50,7 @@ void service_images_save(const struct store *view, const struct service *s, stru
 	ret->force_update = t->spec.force_update;
 }
 
-/* Saved pins may be stale: an older leader changes the previous spec without updating them. */
+/* Saved pins may be stale: release 0.1.0 changed the previous spec without updating them. */
 static bool images_belong_to(const struct image_pins *pins, const struct task_spec *spec)
 {
 	return pins->image && strcmp(pins->image, images_name(spec)) == 0 &&

@@ -152,20 +152,6 @@ void service_update_forget(struct service *s)
 	table_free(&update_status_table, TAKE_PTR(s->update_status));
 }
 
-/*
- * Records the previous spec's sticky reset value as used, because release 0.2.0 recorded only the
- * latest one.
- */
-static void previous_reset_remember(struct service *s)
-{
-	const char *before =
-		s->previous_spec ? strmap_get(&s->previous_spec->labels, STICKY_RESET_LABEL) : NULL;
-	const char *now = str_or_empty(strmap_get(&s->spec.labels, STICKY_RESET_LABEL));
-
-	if (s->sticky && before && strcmp(before, now) != 0)
-		sticky_reset_remember(s->sticky, before);
-}
-
 /* Returns true if the service has tasks beside which canaries can run. */
 static bool service_takes_canaries(const struct service *s)
 {
@@ -289,7 +275,6 @@ static enum rollback_target rollback_target_choose(const struct service *s,
 static void rollback_target_set(const struct store *view, struct service *s,
 				enum rollback_target target)
 {
-	previous_reset_remember(s);
 	switch (target) {
 	case ROLLBACK_UNCHANGED:
 		break;

@@ -354,9 +354,9 @@ const struct bytes *node_volumes_reported(const struct store *s, const char *nod
 		(const struct node_volumes *)store_get(s, KIND_NODE_VOLUMES, node);
 	const struct sticky_volumes *has = report ? &report->volumes : NULL;
 
-	if (!n || n->description.feature_level < FEATURE_STICKY_BINDINGS)
+	if (!n)
 		return NULL;
-	if (n->description.volumes) /* an older leader received the latest report */
+	if (n->description.volumes) /* until a leader has migrated it (store_migrate.h) */
 		has = n->description.volumes;
 	return !has ? &none : has->unknown ? NULL : &has->names;
 }

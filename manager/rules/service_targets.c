@@ -110,8 +110,6 @@ static void template_keep(struct service *s, const struct service *old, const st
 	published = port_index_of(old->endpoint.ports.v, old->endpoint.ports.n);
 	kept.template_version = t->template_version;
 	kept.routes = routes_to_keep(s, old, t->template_version);
-	kept.route = kept.routes.n && !kept.routes.v[0].route;
-	kept.route_port = kept.route ? kept.routes.v[0].port : 0;
 	LIST_EACH (p, &endpoint_of(s)->ports) {
 		const struct port_config *had = mesh_port_find(&before, p);
 

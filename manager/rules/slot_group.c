@@ -141,29 +141,13 @@ static bool wanted_neighbours_add(struct slot_set *set, struct slot_ref from,
 	return neighbours_select(set, from, other, false);
 }
 
-static bool managers_know_groups(const struct store *s)
-{
-	const struct cluster *cluster = store_cluster(s);
-	const struct node *n;
-	struct store_search w;
-
-	if (cluster && cluster->feature_level >= FEATURE_VOLUME_GROUPS)
-		return true;
-	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
-	while ((n = store_search_next(&w)))
-		if (n->description.feature_level < FEATURE_VOLUME_GROUPS)
-			return false;
-	return true;
-}
-
 void slot_group_find(const struct store *s, const struct service *svc, uint64_t slot,
 		     struct slot_set *ret)
 {
 	struct slot_ref first = {svc, slot};
 
-	if ((!slot_set_find(s, first, neighbours_add, ret) &&
-	     !slot_set_find(s, first, wanted_neighbours_add, ret)) ||
-	    (ret->n > 1 && !managers_know_groups(s)))
+	if (!slot_set_find(s, first, neighbours_add, ret) &&
+	    !slot_set_find(s, first, wanted_neighbours_add, ret))
 		ret->n = 1;
 }
 

@@ -25,8 +25,7 @@ struct slot_set {
 
 /*
  * Finds the slot's group. Beyond LIMIT_GROUP_SLOTS it leaves out the slots that services were
- * scaled below. It has only the slot itself if that is not enough, or if a manager is too old for
- * groups.
+ * scaled below. It has only the slot itself if that is not enough.
  */
 void slot_group_find(const struct store *s, const struct service *svc, uint64_t slot,
 		     struct slot_set *ret);

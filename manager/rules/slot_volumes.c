@@ -330,13 +330,8 @@ int slot_target_check(const struct store *s, const struct service *svc, const st
 
 	if (!n)
 		return err_set(e, -EINVAL, "the node was removed");
-	if (n->description.feature_level < FEATURE_SLOT_DATA)
-		why = "runs a version of Shoal that cannot copy volumes; upgrade it";
-	else if (slot_operation_of(d) && d->operation->foreign &&
-		 n->description.feature_level < FEATURE_RESTORE_FROM)
-		why = "runs a version of Shoal that cannot restore with --from; upgrade it";
-	else if (slot_operation_of(d) && d->operation->paths.n &&
-		 n->description.feature_level < FEATURE_DATA_DEFAULTS)
+	if (slot_operation_of(d) && d->operation->paths.n &&
+	    n->description.feature_level < FEATURE_DATA_DEFAULTS)
 		why = "runs a version of Shoal that cannot restore host directories; upgrade it";
 	else if (n->spec.availability != AVAILABILITY_ACTIVE)
 		why = "is drained or paused";

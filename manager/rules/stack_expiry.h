@@ -7,8 +7,6 @@
 #include "model/swarm/slot_data.h"
 #include "model/swarm/stack_record.h"
 
-#define STACK_EXPIRY_FEATURE "the expiry of a stack"
-
 /* Returns the cluster time of the expiry, given the current mark. */
 static inline int64_t stack_expiry_time(const struct stack_expiry *x, struct clock_mark clock)
 {

@@ -34,7 +34,7 @@ const struct stack_version *stack_version_find(const struct store *s, const char
 	return (const struct stack_version *)store_get(s, KIND_STACK_VERSION, id);
 }
 
-/* An older leader may have deleted it. */
+/* A release before 0.4.0 may have deleted it. */
 const struct stack_version *stack_version_deployed(const struct store *s, const char *stack)
 {
 	const struct stack_version *current = stack_version_find(s, stack, 0);

@@ -328,7 +328,6 @@ void dispatcher_leading(struct dispatcher *d, bool leading)
 	dispatcher_origin_update(d);
 	liveness_leading(d->liveness, leading);
 	draining_leader_changed(d->draining);
-	sessions_number(d);
 }
 
 void dispatcher_leader(struct dispatcher *d, const char *other)
@@ -336,7 +335,6 @@ void dispatcher_leader(struct dispatcher *d, const char *other)
 	dispatcher_origin_update(d);
 	liveness_leader(d->liveness, other);
 	draining_leader_changed(d->draining);
-	sessions_number(d);
 }
 
 void dispatcher_leader_reached(struct dispatcher *d)

@@ -6,7 +6,6 @@
 
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
-#include "manager/rules/node_level.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_ports.h"
@@ -120,7 +119,7 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur)
 {
-	struct session *s, *next;
+	struct session *s;
 	const struct task *t;
 	struct store_walk w;
 
@@ -128,9 +127,6 @@ void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 	    (!service_policy_changed(old, cur) && !service_overlap_changed(old, cur) &&
 	     (!old || service_link_local_is_allowed(old) == service_link_local_is_allowed(cur))))
 		return;
-	HASH_ITER (hh, d->sessions, s, next)
-		if (session_is_open(s))
-			(void)session_policy_refuse(s, s->feature_level);
 	store_walk_service_tasks(&w, manager_store(d->manager), cur->o.id);
 	while ((t = store_walk_next(&w))) {
 		s = task_is_over(t) ? NULL : session_find_open(d, t->node);
@@ -139,16 +135,6 @@ void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 		(void)idset_add(&s->dirty, t->o.id);
 		session_pace(s);
 	}
-}
-
-bool session_policy_refuse(struct session *s, uint32_t feature_level)
-{
-	struct err e = ERR_INIT;
-
-	if (node_policy_level_check(manager_store(s->dispatcher->manager), feature_level, &e) == 0)
-		return false;
-	stream_close(s->stream, -EAGAIN, err_text(&e));
-	return true;
 }
 
 /*
@@ -531,13 +517,11 @@ void session_nets_set(struct session *s, const struct session_open *open)
 	const struct store *store = manager_store(s->dispatcher->manager);
 
 	session_nets_clear(s);
-	if (s->balances)
-		(void)session_net_get(s, SESSION_MESH);
+	(void)session_net_get(s, SESSION_MESH);
 	LIST_EACH (known, &open->known) {
 		const char *id = str_or_empty(known->network);
 
-		if (strcmp(id, SESSION_MESH) == 0 ? s->balances
-						  : store_network(store, id) != NULL) {
+		if (strcmp(id, SESSION_MESH) == 0 || store_network(store, id)) {
 			struct session_net *n = session_net_get(s, id);
 
 			n->version = n->applied = known->version;

@@ -130,9 +130,6 @@ static void cert_request_commit(struct session *s)
 					  .held_raft_id = r->raft_id,
 					  .addr = addr};
 
-	if (request.held_key.n == 0) /* older agents omit it; use the session's key */
-		request.held_key = (struct bytes){
-			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
 	s->cert_call = manager_control(m, &request, cert_stored, s);
 }
 

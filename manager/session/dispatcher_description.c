@@ -51,9 +51,6 @@ void session_seen(struct session *s, const struct session_open *open)
 		.host = stream_peer(s->stream)->machine.host,
 		.held_key = open->held_key};
 
-	if (!r.held_key.n) /* older agents omit it; use the session's key */
-		r.held_key = (struct bytes){
-			(uint8_t *)(uintptr_t)stream_peer(s->stream)->key_sha256, SHA256_LEN};
 	if (at && strlen(at) < STREAM_ADDRESS_MAX)
 		r.manager_addr = open->manager_addr;
 	stream_address_ip(stream_peer(s->stream)->address, addr);
@@ -62,16 +59,4 @@ void session_seen(struct session *s, const struct session_open *open)
 	session_seen_drop(s);
 	s->seen = table_dup(&control_request_table, &r);
 	session_seen_send(s);
-}
-
-void sessions_number(struct dispatcher *d)
-{
-	for (struct session *s = d->sessions; s; s = s->hh.next) {
-		const struct node *n = store_node(manager_store(d->manager), s->node);
-		const struct control_request r = {.op = CONTROL_NODE_SEEN, .id = s->node};
-
-		/* The next periodic check sends it. */
-		if (s->state == SESSION_STATE_OPEN && s->balances && !s->seen && n && !n->number)
-			s->seen = table_dup(&control_request_table, &r);
-	}
 }

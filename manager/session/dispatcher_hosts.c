@@ -22,15 +22,14 @@
 
 /*
  * Checks a session's host. A silent one is sent a heartbeat, which TCP retransmits, so that a few
- * lost packets do not count as silence. Only agents that would have failed over to another manager
- * by now (`seeks`) are checked.
+ * lost packets do not count as silence.
  */
 void session_host_poll(struct session *s, uint64_t now, bool alert)
 {
 	struct dispatcher *d = s->dispatcher;
 	uint64_t ms;
 
-	if (s->state != SESSION_STATE_OPEN || !s->seeks ||
+	if (s->state != SESSION_STATE_OPEN ||
 	    (!s->silent_from_ms && !alert && (s->serial + d->host_polls) % POLLS_PER_ROUND != 0))
 		return;
 	ms = now - MAX_OF(s->last_beat_ms, s->host_heard_ms);

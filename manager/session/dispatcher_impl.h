@@ -41,7 +41,6 @@ struct session_net {
 
 /* Private to dispatcher_registration.c, except that assignments use `requested`. */
 struct session_registrations {
-	bool too_early;
 	uint64_t requested, completed; /* sequence numbers of its requests */
 	struct manager_call *call;
 };
@@ -82,9 +81,8 @@ struct dispatcher_trust {
 	bool settled; /* no session was outdated at the last check, or has described itself since */
 };
 
-/* Private to dispatcher_status.c, except that SESSION_OPEN sets `patient`. */
+/* Private to dispatcher_status.c. */
 struct session_reports {
-	bool patient;                /* see struct session_open */
 	bool all_new;                /* it has finished repeating its statuses */
 	bool paused;                 /* its stream is paused, because `bytes` is too large */
 	size_t bytes;                /* of its reports that are not committed yet */
@@ -162,9 +160,6 @@ struct session {
 	uint64_t last_beat_ms;
 	uint64_t host_heard_ms;  /* when its host last responded, as of the last check */
 	uint64_t silent_from_ms; /* when its host was first found silent; 0 if it responds */
-	uint32_t feature_level;  /* of its agent */
-	bool seeks;              /* see struct session_open */
-	bool balances;           /* its agent has FEATURE_NETWORKING */
 	uint64_t last_tables_ms; /* when network tables were last sent; 0 if never */
 	bool keeps_up;           /* it has confirmed all tables sent to it */
 	struct idset dirty;      /* tasks that have changed */
@@ -176,7 +171,6 @@ struct session {
 	uint64_t keys_epoch;      /* epoch of the keys that it was sent; 0 if none */
 	uint64_t keys_confirmed;  /* the epoch in its last description */
 	struct name *keys_dirty;  /* nodes whose encrypted tunnel endpoints have changed */
-	bool knows_proxy;         /* its agent has FEATURE_PROXY */
 	struct proxy_feed *proxy; /* NULL unless its node runs the HTTP proxy */
 	struct session_net *nets;
 	struct control_request *seen; /* its description, until the leader has committed it */
@@ -311,8 +305,6 @@ void session_leaves(struct session *s);
 void session_seen(struct session *s, const struct session_open *open);
 void session_seen_send(struct session *s);
 void session_seen_drop(struct session *s);
-/* Asks a new leader to number the nodes that a leader of an older version left unnumbered. */
-void sessions_number(struct dispatcher *d);
 /* Forwards task statuses to the leader, and acknowledges them (dispatcher_status.c). */
 void session_status_read(struct session *s, const struct frame_view *f);
 /* Sends the deferred acknowledgements. Call it when another message is sent anyway. */
@@ -348,8 +340,6 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 /* Sends the service's tasks again if their network policy has changed. */
 void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur);
-/* Closes the session and returns true if its node would ignore the swarm's network policies. */
-bool session_policy_refuse(struct session *s, uint32_t feature_level);
 /* Keys for encrypted overlay networks (dispatcher_keys.c). */
 void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
 void session_keys_described(struct session *s, const struct tunnel_end *end);

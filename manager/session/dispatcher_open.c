@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "manager/data/data.h"
 #include "manager/rules/cluster/managers.h"
+#include "manager/rules/node_level.h"
 #include "manager/session/dispatcher_impl.h"
 
 /*
@@ -37,7 +38,7 @@ void session_welcome(struct session *s, enum session_frame type)
 					    (uint32_t)liveness_beat_ms(s->dispatcher->liveness),
 				    .data_port = c && c->data_port ? c->data_port : 4789};
 
-	w.registrations = w.withdraws = w.reports_failures = true;
+	w.registrations = w.withdraws = w.reports_failures = true; /* for release 0.4.0 */
 	w.version = store_version(store);
 	managers_list(store, &w.managers.v, &w.managers.n);
 	if (c) {
@@ -115,21 +116,25 @@ static bool size_refuse(struct session *s, const struct session_open *open)
 	return true;
 }
 
+/* Closes the session and returns true if the node's release is too old for this one. */
+static bool level_refuse(struct session *s, const struct session_open *open)
+{
+	struct err e = ERR_INIT;
+
+	if (node_level_check(&open->description, &e) == 0)
+		return false;
+	stream_close(s->stream, -EAGAIN, err_text(&e));
+	return true;
+}
+
 void session_described(struct session *s, const struct session_open *open)
 {
-	s->feature_level = open->description.feature_level;
-	if (session_policy_refuse(s, s->feature_level))
-		return;
 	s->tunnels.untested = open->description.tunnels_untested;
 	session_keys_described(s, open->description.tunnel);
 	session_trust_described(s, &open->description.trust);
 	session_seen(s, open);
-	s->seeks = open->seeks;
-	s->reports.patient = open->patient;
-	s->balances = open->description.feature_level >= FEATURE_NETWORKING;
 	if (!session_is_open(s)) {
 		session_state_set(s, SESSION_STATE_OPEN);
-		s->knows_proxy = open->description.feature_level >= FEATURE_PROXY;
 		s->volumes.has_orders = open->has_volume_orders;
 		s->due |= DUE_COMPLETE | DUE_PROXY | DUE_VOLUMES;
 		/*
@@ -157,9 +162,8 @@ void session_open_read(struct session *s, const struct frame_view *f)
 
 	if (!session_decode(s, f, &session_open_table, &open))
 		return;
-	if (!size_refuse(s, &open) && !generation_refuse(s, open.generation) &&
-	    !lag_refuse(s, open.assigned_version) &&
-	    !session_policy_refuse(s, open.description.feature_level)) {
+	if (!size_refuse(s, &open) && !level_refuse(s, &open) &&
+	    !generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version)) {
 		session_touch(s);
 		if (!session_confirm_defers(s, &open, dispatcher_now_ms(s->dispatcher)))
 			session_described(s, &open);

@@ -26,7 +26,6 @@ struct proxy_feed {
 	struct store *view;               /* the state that it has; NULL once it is sent */
 	uint64_t version;
 	bool draining;
-	uint32_t level; /* the node's feature level */
 	uint32_t dns_wait_ms;
 };
 
@@ -111,9 +110,8 @@ static void selection_event(struct dispatcher *d, const char *node)
 	const struct store *store = manager_store(d->manager);
 	struct session *s = session_find_open(d, node);
 	const struct node *n = store_node(store, node);
-	uint32_t level = proxy_node_runs(store, n) ? n->description.feature_level : 0;
 
-	if (s && (level != (s->proxy ? s->proxy->level : 0) ||
+	if (s && (proxy_node_runs(store, n) != (s->proxy != NULL) ||
 		  (s->proxy && s->proxy->draining != node_is_drained(n))))
 		session_schedule(s, DUE_PROXY);
 }
@@ -171,8 +169,7 @@ void proxy_object_changed(struct dispatcher *d, const struct object *old, const 
 
 /* ---- Sending ---- */
 
-static void feed_route_add(const struct store *store, const char *id, uint32_t level,
-			   struct proxy_update *u)
+static void feed_route_add(const struct store *store, const char *id, struct proxy_update *u)
 {
 	struct proxy_route r = {0};
 
@@ -180,16 +177,7 @@ static void feed_route_add(const struct store *store, const char *id, uint32_t l
 		strs_add(&u->gone_routes, id);
 		return;
 	}
-	/*
-	 * With `auth` and without users, a route admits nobody. Leaving out one that the node
-	 * cannot serve would give its requests to a route with a shorter path or a wildcard.
-	 */
-	if (proxy_route_level(&r) <= level) {
-		(void)proxy_route_users(store, &r, NULL);
-	} else {
-		str_set(&r.auth, "unsupported");
-		r.protocol = ROUTE_HTTP1;
-	}
+	(void)proxy_route_users(store, &r, NULL);
 	*LIST_ADD(&u->routes) = r;
 }
 
@@ -230,7 +218,6 @@ static struct proxy_feed *feed_new(const struct store *store, const struct node 
 	struct store_walk w;
 
 	f->draining = node_is_drained(n);
-	f->level = n->description.feature_level;
 	proxy_route_ids(store, &services);
 	STRS_EACH (id, &services)
 		proxy_service_routes(store_service(store, id), &routes);
@@ -264,7 +251,7 @@ static void feed_entries_take(struct proxy_feed *f, const struct store *view,
 			if (n++ == LIMIT_PROXY_FRAME_ENTRIES)
 				return;
 			if (part == FEED_ROUTE)
-				feed_route_add(view, key->text, f->level, u);
+				feed_route_add(view, key->text, u);
 			else if (part == FEED_CERTIFICATE)
 				feed_certificate_add(view, key->text, u);
 			else if (part == FEED_CHALLENGE)
@@ -318,7 +305,7 @@ void session_proxy_send(struct session *s)
 		s->proxy && s->proxy->dns_wait_ms != dns_node_wait_ms(store, s->node);
 
 	s->due &= ~(unsigned)DUE_PROXY;
-	if (!s->knows_proxy || (!u.complete && !listing_changed && !feed_is_behind(s->proxy)))
+	if (!u.complete && !listing_changed && !feed_is_behind(s->proxy))
 		return;
 	if (u.complete) {
 		session_proxy_clear(s);

@@ -17,9 +17,8 @@ static void requests_stored(void *arg, int status, const struct control_answer *
 	(void)answer;
 	(void)e;
 	s->registrations.call = NULL;
-	if (status < 0 && status != -ENOSYS)
+	if (status < 0)
 		return; /* the agent will retry */
-	s->registrations.too_early = status == -ENOSYS;
 	s->registrations.completed = s->registrations.requested;
 	session_schedule(s, DUE_REGISTRATIONS);
 }
@@ -65,8 +64,7 @@ static bool registration_awaits_table(const struct session *s, const struct regi
 
 void session_registrations_send(struct session *s)
 {
-	struct registration_list list = {.sequence = s->registrations.completed,
-					 .too_early = s->registrations.too_early};
+	struct registration_list list = {.sequence = s->registrations.completed};
 	const struct registration *l;
 	struct store_walk w;
 

@@ -42,11 +42,11 @@ void session_acks_send(struct session *s)
 	s->reports.n_acks = 0;
 }
 
-/* A patient agent gets the acknowledgement in the packet of the next message or heartbeat. */
+/* The agent gets the acknowledgement in the packet of the next message or heartbeat. */
 static void session_ack(struct session *s, uint64_t sequence)
 {
 	s->reports.acks[s->reports.n_acks++] = sequence;
-	if (!s->reports.patient || s->reports.n_acks == LIMIT_STATUS_ACKS)
+	if (s->reports.n_acks == LIMIT_STATUS_ACKS)
 		session_acks_send(s);
 }
 
@@ -54,7 +54,7 @@ static void session_report_ended(struct session *s, const struct report *r, bool
 {
 	if (committed)
 		session_ack(s, r->sequence);
-	else if (s->reports.patient) /* other agents resend when they get no response */
+	else
 		session_send(s, SESSION_STATUS_TAKEN, &session_taken_table,
 			     &(struct session_taken){.sequence = r->sequence, .failed = true});
 	s->reports.bytes -= r->bytes;

@@ -15,7 +15,6 @@
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/session/usage.h"
-#include "model/value/features.h"
 #include "model/wire/tunnel_sources.h"
 
 #define VISITS_MAX ((size_t)4 * LIMIT_TUNNEL_PEERS) /* nodes, some of which may not take part */
@@ -37,7 +36,7 @@ static uint32_t join_kinds(const struct store *store, const struct node *n,
 	const struct node_description *d = &n->description;
 
 	if (n->status.state == NODE_DOWN || node_is_joining(n) || d->withdrawn ||
-	    d->feature_level < FEATURE_ENCRYPT_ALL || (d->cut_off && !accepts_cut_off))
+	    (d->cut_off && !accepts_cut_off))
 		return 0;
 	if (store_cluster(store)->encrypted)
 		return d->encryption && d->encryption->error ? 0 : 1u << TUNNEL_ENCRYPTED;

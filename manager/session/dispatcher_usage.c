@@ -18,7 +18,7 @@ void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 {
 	auto_buf targets = BUF_INIT(LIMIT_FRAME);
 
-	if (!session_is_open(s) || !(stream_peer(s->stream)->features & STREAM_FEATURE_USAGE))
+	if (!session_is_open(s))
 		return;
 	if (s->tunnels.untested && !s->usage_requested && now_ms < s->tunnels.hurry_until_ms)
 		s->usage_due_ms = now_ms;

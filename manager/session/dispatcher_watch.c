@@ -53,7 +53,7 @@ static void dispatcher_node_event(struct dispatcher *d, const struct node *old,
 	}
 }
 
-/* Tells the agents of a change of swarm-wide encryption, and dismisses those that ignore it. */
+/* Tells the agents of a change of swarm-wide encryption. */
 static void dispatcher_encryption_event(struct dispatcher *d, const struct cluster *old,
 					const struct cluster *cur)
 {
@@ -63,8 +63,7 @@ static void dispatcher_encryption_event(struct dispatcher *d, const struct clust
 	    old->encryption_test == cur->encryption_test)
 		return;
 	HASH_ITER (hh, d->sessions, s, next)
-		if (!session_is_open(s) || !session_policy_refuse(s, s->feature_level))
-			session_schedule(s, DUE_WELCOME);
+		session_schedule(s, DUE_WELCOME);
 }
 
 /* Restarts all timeouts when the heartbeat period changes, since agents must first learn of it. */

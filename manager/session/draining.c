@@ -82,7 +82,7 @@ static void draining_soon(struct draining *g)
 
 /* Nodes */
 
-/* Returns NULL for a node without a number, which is too old to do load balancing. */
+/* Returns NULL for a node without a number, which does no load balancing. */
 static struct node_progress *progress_of(struct draining *g, uint32_t number)
 {
 	struct node_progress *p;
@@ -322,9 +322,7 @@ static void draining_note_send(struct draining *g)
 		else
 			rc = forward_note_leader(f, FORWARD_DRAINING, bytes.p, bytes.len);
 	}
-	if (rc == -ENOTSUP) /* an older leader relays nothing, so let the timeouts run */
-		g->contact_ms = draining_now_ms(g);
-	g->announce_all = rc < 0 && rc != -ENOTSUP;
+	g->announce_all = rc < 0;
 	table_done(&drain_note_table, &g->note);
 }
 

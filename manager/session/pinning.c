@@ -62,25 +62,6 @@ static char *node_pin_platform(const struct node *n)
 	return image_pin_platform(n->description.platform.os, n->description.platform.architecture);
 }
 
-static bool node_knows_pins(const struct node *n)
-{
-	return n && n->description.feature_level >= FEATURE_RECONCILE;
-}
-
-/* An older manager does not respond to a survey, so its image would be overlooked. */
-static bool managers_know_pins(const struct store *store)
-{
-	const struct node *n;
-	struct store_search w;
-
-	store_search_start(&w, store, store_range_all(KIND_NODE, INDEX_MANAGER));
-	while ((n = store_search_next(&w)))
-		if (n->spec.role == ROLE_MANAGER && n->status.state != NODE_DOWN &&
-		    !node_knows_pins(n))
-			return false;
-	return true;
-}
-
 static bool template_has_tag(const struct template *t)
 {
 	return t->spec.container && image_is_tag(t->spec.container->image);
@@ -114,7 +95,7 @@ static void surveyed_add(struct manager *m, const struct node *n, bool managers,
 	bool first = n->spec.role == ROLE_MANAGER &&
 		     manager_reachability(m, n->o.id) == REACHABILITY_REACHABLE;
 
-	if (first == managers && node_knows_pins(n) &&
+	if (first == managers &&
 	    (first || n->status.state == NODE_READY || n->status.state == NODE_UNKNOWN))
 		(void)idset_add(ret, n->o.id);
 }
@@ -174,8 +155,7 @@ static const struct task *unpinned_task_find(const struct store *store, const st
 		    !task_specs_compatible(&its->spec, &tpl->spec))
 			continue;
 		*ret_any = true;
-		if (node_knows_pins(n) && n->status.state == NODE_READY &&
-		    (!best || t->status.state == TASK_RUNNING))
+		if (n->status.state == NODE_READY && (!best || t->status.state == TASK_RUNNING))
 			best = t;
 	}
 	return best;
@@ -453,7 +433,7 @@ static void templates_examine(struct pinning *p)
 	auto_free char *platform = self ? node_pin_platform(self) : NULL;
 	unsigned examined = 0, jobs_max = p->n_jobs + STARTS_PER_STEP;
 
-	if (!self || !managers_know_pins(store)) {
+	if (!self) {
 		idset_done(&p->changed);
 		return;
 	}
@@ -587,7 +567,6 @@ static bool pin_requested(struct pinning *p, const struct share_report *r)
 	const struct store *store = manager_store(p->manager);
 	const struct task *task = store_task(store, str_or_empty(r->task));
 	const struct node *n = store_node(store, r->node);
-	const char *leader = manager_leader(p->manager);
 	bool leading = manager_is_leading(p->manager);
 	auto_free char *platform = NULL;
 	const struct image_pin *pin;
@@ -602,11 +581,10 @@ static bool pin_requested(struct pinning *p, const struct share_report *r)
 	t = template_with_tag(p, id);
 	platform = node_pin_platform(n);
 	pin = t ? image_pins_find(&t->images, platform) : NULL;
-	if (!pin && !leading && (!leader || node_knows_pins(store_node(store, leader))))
+	if (!pin && !leading)
 		return false;
 	/* Without a pin, the node resolves the tag itself, as the older tasks did. */
-	if (pin || !t || !leading || !managers_know_pins(store) ||
-	    (!unpinned_task_find(store, t, platform, &any) && any)) {
+	if (pin || !t || (!unpinned_task_find(store, t, platform, &any) && any)) {
 		pinned_send(p, task, pin);
 		return true;
 	}

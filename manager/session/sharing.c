@@ -295,11 +295,9 @@ static void report_pass_on(struct sharing *h, struct share_report *r)
 		return;
 	if (manager_is_leading(h->manager))
 		report_track(h, r);
-	else if (tlv_write(&share_report_table, r, &bytes) == 0 &&
-		 forward_note_leader(manager_forward(h->manager), FORWARD_SHARING, bytes.p,
-				     bytes.len) == -ENOTSUP &&
-		 r->state == SHARE_PENDING)
-		order_registry(h, r);
+	else if (tlv_write(&share_report_table, r, &bytes) == 0)
+		(void)forward_note_leader(manager_forward(h->manager), FORWARD_SHARING, bytes.p,
+					  bytes.len);
 }
 
 int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f)

@@ -31,7 +31,7 @@ struct usage_entry {
 	uint64_t age_ms, cpu_ns;        /* the counters of the latest sample */
 	struct usage_host *host;        /* nodes only */
 	struct node_findings *findings; /* nodes only */
-	struct tunnel_report *tunnels;  /* nodes only; NULL for earlier releases */
+	struct tunnel_report *tunnels;  /* nodes only; may be NULL */
 	struct usage_history *history;  /* NULL beyond LIMIT_USAGE_HISTORIES */
 };
 

@@ -32,7 +32,7 @@ struct changes {
 	size_t cap;
 	size_t bytes;      /* upper estimate of the encoded size */
 	bool one_only;     /* changes_fit() returns false after the first change */
-	bool compressible; /* it may be compressed to fit into an entry; needs FEATURE_STACKS */
+	bool compressible; /* it may be compressed to fit into an entry */
 	struct buf scratch;
 };
 

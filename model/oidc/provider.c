@@ -83,11 +83,6 @@ struct oidc_provider_spec oidc_provider_merge(const struct oidc_provider_spec *o
 	return ret;
 }
 
-bool oidc_rule_has_new_settings(const struct oidc_rule_spec *rule)
-{
-	return rule->scopes.n || rule->callbacks.n || rule->trust_email;
-}
-
 bool oidc_request_is_for_provider(const struct oidc_rule_spec *request)
 {
 	const struct access_token_spec *token = &request->token;
@@ -114,7 +109,7 @@ bool oidc_rules_equal(const struct oidc_rule_spec *a, const struct oidc_rule_spe
 {
 	struct oidc_rule_spec x = oidc_rule_without_provider(a), y = oidc_rule_without_provider(b);
 
-	x.cleared = y.cleared = 0; /* an older leader stores it as an unknown field */
+	x.cleared = y.cleared = 0; /* it is no setting, but a stored rule may have it */
 	if (oidc_rule_is_for_people(a) && oidc_rule_is_for_people(b) &&
 	    sets_equal(&x.claims, &y.claims) && sets_equal(&x.token.stacks, &y.token.stacks) &&
 	    sets_equal(&x.token.grants, &y.token.grants) &&

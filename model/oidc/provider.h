@@ -21,14 +21,10 @@ struct oidc_rule_spec oidc_rule_without_provider(const struct oidc_rule_spec *ru
 struct oidc_provider_spec oidc_provider_merge(const struct oidc_provider_spec *old,
 					      const struct oidc_rule_spec *request);
 
-/* Returns whether the rule has a setting that needs FEATURE_OIDC_PROVIDERS. */
-bool oidc_rule_has_new_settings(const struct oidc_rule_spec *rule);
 /* Returns whether a request has nothing but a name and settings of the provider. */
 bool oidc_request_is_for_provider(const struct oidc_rule_spec *request);
 /* Compares two rules. For people, the provider's settings and the order of lists do not count. */
 bool oidc_rules_equal(const struct oidc_rule_spec *a, const struct oidc_rule_spec *b);
-
-#define OIDC_SETTINGS_FEATURE "a provider's scopes, callback or trust in addresses"
 
 /* The names of a setting that can be cleared. */
 struct oidc_setting_name {

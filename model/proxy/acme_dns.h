@@ -8,9 +8,6 @@
 
 #include "model/swarm/proxy.h"
 
-#define ACME_DNS_FEATURE "--acme-dns" /* its name in an error about feature levels */
-#define DNS_RECORDS_FEATURE "--dns-records"
-
 /*
  * Finds the longest zone among `entries`, each ZONE=SECRET, that contains the host. Returns it as a
  * suffix of `host`, or NULL. `ret_secret` may be NULL, and borrows the secret's name.

@@ -145,8 +145,3 @@ bool route_options_are_valid(const struct route_options *o)
 	return headers_check(&o->headers, NULL) == 0 && o->rate <= LIMIT_ROUTE_RATE &&
 	       (o->rate ? o->rate_period_s == 1 || o->rate_period_s == 60 : !o->rate_period_s);
 }
-
-bool route_options_are_used(const struct route_options *o)
-{
-	return o->headers.n || o->compress || o->rate || o->cross_site;
-}

@@ -29,5 +29,3 @@ extern const struct table route_options_table;
 int route_options_read(const struct strmap *labels, struct route_options *ret, struct err *e);
 /* Returns whether options from a message have only values that parsing can produce. */
 bool route_options_are_valid(const struct route_options *o);
-/* Returns whether any is set. A node below FEATURE_ROUTE_OPTIONS would ignore it. */
-bool route_options_are_used(const struct route_options *o);

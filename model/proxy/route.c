@@ -11,7 +11,6 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/routes.h"
 #include "model/proxy/users.h"
-#include "model/value/features.h"
 #include "model/value/http_name.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
@@ -255,13 +254,6 @@ int route_labels_check(const struct strmap *labels, struct err *e)
 	auto_routes routes = {0};
 
 	return proxy_routes_read(labels, &routes, e) < 0 ? -EINVAL : 0;
-}
-
-uint32_t proxy_route_level(const struct proxy_route *r)
-{
-	if (*route_id_name(r->id) || r->protocol > ROUTE_H2C)
-		return FEATURE_NAMED_ROUTES;
-	return route_options_are_used(&r->options) ? FEATURE_ROUTE_OPTIONS : FEATURE_PROXY;
 }
 
 static bool users_are_canonical(const struct bytes *users)

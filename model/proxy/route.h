@@ -70,8 +70,6 @@ void proxy_routes_done(struct proxy_routes *routes);
  * Returns their number, or -EINVAL and none if any is invalid.
  */
 int proxy_routes_read(const struct strmap *labels, struct proxy_routes *ret, struct err *e);
-/* Returns the feature level that a node's proxy needs for the route. */
-uint32_t proxy_route_level(const struct proxy_route *r);
 /* Returns whether a route from a message has only values that parsing can produce. */
 bool proxy_route_is_valid(const struct proxy_route *r);
 /* Returns host `i` of `hosts` followed by `redirects`, or NULL after the last one. */

@@ -9,9 +9,6 @@
 #include "model/swarm/stack_record.h"
 #include "model/swarm/task.h"
 
-/* Names the feature in the error about a manager that is too old. */
-#define QUOTA_FEATURE "a quota"
-
 enum quota_resource { QUOTA_TASKS, QUOTA_CPUS, QUOTA_MEMORY, QUOTA_RESOURCES };
 
 /* Tasks, nano-CPUs and bytes. None is negative. */

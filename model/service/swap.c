@@ -8,11 +8,6 @@
 
 #define SWAPPINESS_MAX 100
 
-bool swap_is_set(const struct task_spec *spec)
-{
-	return spec->resources && (spec->resources->swap || spec->resources->swappiness);
-}
-
 int swap_check(const struct resource_needs *r, struct err *e)
 {
 	if (r && r->swappiness && (*r->swappiness < -1 || *r->swappiness > SWAPPINESS_MAX))

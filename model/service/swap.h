@@ -5,8 +5,6 @@
 
 #include "model/swarm/task_spec.h"
 
-/* Returns whether the spec has either setting. */
-bool swap_is_set(const struct task_spec *spec);
 /* Validates both settings. `r` may be NULL. Returns 0 or -EINVAL. */
 int swap_check(const struct resource_needs *r, struct err *e);
 /*

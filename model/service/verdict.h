@@ -3,7 +3,7 @@
  *
  * Whoever waits for a change passes successive states of the service to verdict_take(), which does
  * no I/O. If the change began or joined a deployment (model/swarm/deployment.h), the verdict is
- * that of the managers. Jobs, scaling, changes that replace no task and the managers of 0.2.0 have
+ * that of the managers. Jobs, scaling, changes that replace no task and dockerd have
  * no deployment, so there it follows from the tasks and UpdateStatus. The result of an earlier
  * change never counts, and a later change supersedes this one.
  */

@@ -103,7 +103,7 @@ enum oidc_setting {
 /*
  * Which identity tokens may be exchanged, and for what. See model/oidc/rule.h. A rule for people
  * has no audience. It has its provider's settings, `issuer_ca` and `keys_url` included, only in
- * requests and responses, and where it was stored below FEATURE_OIDC_PROVIDERS.
+ * requests and responses, and where a release before 0.4.0 stored it.
  */
 struct oidc_rule_spec {
 	struct access_token_spec token; /* its name is the rule's */
@@ -155,7 +155,7 @@ enum caller_kind {
 	CALLER_PLAIN_TCP,   /* TCP without TLS: admin */
 	CALLER_CERTIFICATE, /* a client certificate from the operator's CA (--tlsverify): admin */
 	CALLER_TOKEN,       /* a bearer token, or a token's certificate */
-	CALLER_UNKNOWN,     /* a client of an older manager, which has only admins and names none */
+	CALLER_UNKNOWN,     /* it was not recorded */
 	CALLER_OIDC,  /* an identity token, which can only be exchanged; the name is its rule's */
 	CALLER_SWARM, /* only in audit records: the leader's own decision */
 };

@@ -69,7 +69,7 @@ extern const struct table deployment_table;
 
 /* Returns the state's name in the API. */
 const char *deployment_state_name(enum deployment_state state);
-/* Returns the latest deployment. It is NULL for a job, or if an older leader has outdated it. */
+/* Returns the latest deployment. It is NULL for a job, or if it was not recorded. */
 const struct deployment *service_deployment(const struct service *s);
 /* Replaces the service's deployment with a new one for its current spec and run. */
 void deployment_begin(struct service *s, int64_t now_ns);

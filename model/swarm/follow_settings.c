@@ -26,12 +26,6 @@
 
 /* ---- Validation ---- */
 
-bool follow_settings_are_used(const struct follow_spec *spec)
-{
-	return spec->variables.n || spec->secret_variables.n || spec->logins.n ||
-	       follow_lifetime(spec);
-}
-
 static int variable_name_check(const char *name, struct err *e)
 {
 	static const char *const reserved[] = {"SHOAL_GIT_COMMIT",          STACK_VARIABLE,

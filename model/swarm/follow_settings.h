@@ -10,11 +10,6 @@
 #include "model/swarm/stack_follow.h"
 #include "model/swarm/task_spec.h"
 
-#define FOLLOW_UPDATE_FEATURE "changing single settings of a followed stack"
-#define FOLLOW_RETRY_FEATURE "retrying a commit"
-
-/* Returns whether the spec has a setting that needs FEATURE_FOLLOW_SETUP. */
-bool follow_settings_are_used(const struct follow_spec *spec);
 int follow_settings_check(const struct follow_spec *spec, struct err *e);
 /* Returns the lifetime in ns that each deployment begins, or 0. */
 int64_t follow_lifetime(const struct follow_spec *spec);

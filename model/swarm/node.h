@@ -61,18 +61,18 @@ struct node_description {
 	bool privileged_tasks;    /* the operator allows privileged tasks */
 	bool userns;              /* it can run tasks in user namespaces */
 	struct strs task_devices; /* paths of the devices that tasks may use */
-	uint32_t feature_level;   /* what its version supports; 0 means the first level */
+	uint32_t feature_level;   /* of its release (model/value/features.h) */
 	/* it is about to leave or shut down, and gets no new connections or tasks */
 	bool withdrawn;
 	struct tunnel_end *tunnel; /* in an agent's report, NULL means unchanged */
 	char *disk_pressure;       /* what its disk is short of (disk_pressure.h), or NULL */
 	bool disk_unwritable;      /* it cannot create files, and gets no new tasks */
 	bool disk_full;            /* new tasks may not fit, so they prefer other nodes */
-	uint32_t uplink_mtu;       /* of its tunnels' interface; 0 from earlier releases */
+	uint32_t uplink_mtu;       /* of its tunnels' interface; 0 if it is unknown */
 	char *tunnel_source;       /* the local address of its tunnels, if it is behind NAT */
 	struct strs routes;        /* CIDR: the subnets that its host has routes to */
 	char *peer_addr; /* where a worker accepts other nodes, unless that is the default */
-	/* NULL means unchanged. Only older leaders store it here; see struct node_volumes. */
+	/* NULL means unchanged. The leader stores it as struct node_volumes. */
 	struct sticky_volumes *volumes;
 	struct proxy_status *proxy; /* proxy.h; NULL unless it runs the HTTP proxy */
 	struct strs missing_files;  /* the sources of shipped files that a manager cannot get */

@@ -13,6 +13,7 @@
 #include "model/swarm/clock_checkpoint.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/dns_zone.h"
+#include "model/swarm/object_migrate.h"
 #include "model/swarm/registration.h"
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
@@ -150,7 +151,7 @@ int object_decode(enum object_kind kind, const void *p, size_t n, struct object 
 	}
 	o->kind = kind;
 	o->refs = 1;
-	*ret = o;
+	*ret = object_migrate(o);
 	return 0;
 }
 

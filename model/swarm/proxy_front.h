@@ -1,7 +1,7 @@
 /*
  * The settings of the proxy's frontends: where they listen, and what stands in front of them.
  *
- * Zero is the default of each. Only nodes of FEATURE_PROXY_FRONT can apply any other value.
+ * Zero is the default of each.
  */
 #pragma once
 
@@ -11,8 +11,6 @@
 
 #define PROXY_HTTP_PORT 80
 #define PROXY_HTTPS_PORT 443
-#define PROXY_FRONT_FEATURE "this setting of the proxy" /* its name in errors */
-#define PROXY_SERVICES_FEATURE "--trusted-service"
 
 /* These numbers are stored. Never change them. */
 enum access_log_mode { ACCESS_LOG_ON, ACCESS_LOG_QUERY, ACCESS_LOG_OFF };

@@ -54,7 +54,6 @@ TABLE_DEFINE_AS(registration_requests, "lease_requests");
 #define T struct registration_list
 static const struct field registration_list_fields[] = {
 	FIELD_U64(T, 1, sequence, NULL, 0),
-	FIELD_BOOL(T, 2, too_early, NULL, 0),
 	FIELD_LIST(T, 3, all, NULL, 0, registration),
 };
 #undef T

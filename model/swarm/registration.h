@@ -51,7 +51,6 @@ extern const struct table registration_requests_table;
  */
 struct registration_list {
 	uint64_t sequence; /* of the latest requests that were processed in this session */
-	bool too_early;    /* they were not stored, because the leader is too old */
 	LIST_OF(struct registration) all;
 	struct table_rest *rest;
 };

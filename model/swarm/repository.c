@@ -36,20 +36,6 @@ static const struct field repository_run_fields[] = {
 #undef T
 TABLE_DEFINE(repository_run, repository_run_fields, TABLE_REST(repository_run));
 
-/* Derives the code from a message that was stored before feature level 9. Never change the text. */
-static enum repository_error legacy_error_code(const char *message)
-{
-	return str_has_prefix(str_or_empty(message), "it will be repeated")
-		       ? REPOSITORY_ERROR_LOCKED
-		       : REPOSITORY_ERROR_OTHER;
-}
-
-enum repository_error repository_run_error(const struct repository_run *run)
-{
-	return run->code_ended && run->code_ended == run->ended ? run->code
-								: legacy_error_code(run->error);
-}
-
 #define T struct rebuild_gap
 static const struct field rebuild_gap_fields[] = {
 	FIELD_U64(T, 1, after, NULL, 0),

@@ -41,20 +41,13 @@ struct repository_run {
 	int64_t ended;     /* the latest attempt */
 	int64_t succeeded; /* when the latest successful one started */
 	char *error;       /* why the latest attempt failed */
-	/*
-	 * The code of `error`, and the `ended` of the attempt that it belongs to. A leader before
-	 * feature level 9 keeps both unchanged when it records a later attempt, so read the code
-	 * with repository_run_error().
-	 */
+	/* The code of `error`, and the `ended` of its attempt, which release 0.4.0 compares. */
 	enum repository_error code;
 	int64_t code_ended;
 	char *snapshot; /* of the state: the latest one's ID or its first digits, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table repository_run_table;
-
-/* Returns the code of the latest attempt's error, whichever version has recorded it. */
-enum repository_error repository_run_error(const struct repository_run *run);
 
 /* The snapshots that a rebuild from an earlier state has left out, by their numbers. */
 struct rebuild_gap {

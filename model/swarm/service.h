@@ -91,7 +91,7 @@ struct kept_targets {
 	uint64_t template_version;
 	LIST_OF(struct port_config) ports;
 	struct route_targets routes; /* those of HTTP routes that differ too */
-	/* Older managers know only this copy of the first route's port. */
+	/* Earlier releases stored these two, which object_migrate() moves to `routes`. */
 	bool route;
 	uint32_t route_port;
 	struct table_rest *rest;

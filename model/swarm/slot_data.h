@@ -99,7 +99,7 @@ enum last_copy_state {
 	LAST_COPY_COPYING,     /* it has stopped, and the copy is ordered */
 	LAST_COPY_COMPLETE,    /* until a writer runs again */
 	LAST_COPY_FINAL,       /* complete, and the node starts no writer before its next boot */
-	LAST_COPY_UNAVAILABLE, /* the slot's node or a manager is too old for one */
+	LAST_COPY_UNAVAILABLE, /* only release 0.4.0 stores it */
 };
 extern const char *const last_copy_state_names[LAST_COPY_UNAVAILABLE + 1];
 

@@ -9,8 +9,6 @@
 
 #include "model/swarm/access.h"
 
-#define FOLLOW_FEATURE "following a git branch"
-#define FOLLOW_SETTINGS_FEATURE "this setting of a followed stack"
 #define FOLLOW_MISSING "stack %.80s follows no git branch"
 #define FOLLOW_INTERVAL_DEFAULT_S 180
 #define COMMIT_SHORT 8 /* digits of a commit's ID in messages and tables */
@@ -24,7 +22,6 @@ struct follow_spec {
 	char *credential; /* the name of a secret, or NULL */
 	bool build;
 	bool *prune; /* NULL removes only the services that a commit drops */
-	/* These need FEATURE_FOLLOW_SETUP. */
 	struct strmap variables;
 	struct strmap secret_variables; /* the name of each one's secret */
 	struct strmap logins;           /* the name of a secret, by registry */

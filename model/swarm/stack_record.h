@@ -63,8 +63,8 @@ extern const struct table stack_conclusion_table;
 
 /* When the leader removes a stack. See manager/rules/stack_expiry.h. */
 struct stack_expiry {
-	int64_t since; /* when it was set; only older leaders move it when they set the time back */
-	int64_t marked;          /* a copy that nobody moves; 0 if an older leader has set it */
+	int64_t since;           /* when it was set, unless `marked` is there */
+	int64_t marked;          /* when it was set; 0 if it was not recorded */
 	struct clock_mark clock; /* at that time */
 	int64_t lifetime;        /* in ns */
 	bool volumes;            /* the marked volumes are deleted too */

@@ -11,71 +11,29 @@
 #include "model/swarm/node.h"
 #include "model/swarm/service.h"
 
-/* ---- The messages of releases that store no codes. Never reword these. ---- */
-
-static const struct {
-	enum task_state state;
-	const char *released;
-} waits[] = {
-	[TASK_WAIT_HEALTH] = {TASK_STARTING, "waiting for its health check"},
-	[TASK_WAIT_READINESS] = {TASK_STARTING, "waiting until it is ready"},
-	[TASK_WAIT_LISTENER] = {TASK_STARTING, "waiting until it listens"},
-	[TASK_WAIT_ADDRESS] = {TASK_NEW, "waiting for the old task's address"},
-	[TASK_WAIT_RELEASE] = {TASK_RUNNING, "releasing its volumes"},
-};
-
-static const char *const released_exits[] = {
-	[EXIT_CAUSE_UNHEALTHY] = "unhealthy container",
-	[EXIT_CAUSE_OUT_OF_MEMORY] = "out of memory",
-	[EXIT_CAUSE_HOST_SHUTDOWN] = "its host was restarted",
-	[EXIT_CAUSE_HOST_CRASH] = "its host was restarted after a crash or a power cut",
-};
-
-#define RELEASED_NODE_LEFT "the node has left the swarm"
-#define RELEASED_SKIP "skipped: "
-#define RELEASED_SKIP_OVERLAP "skipped: iteration "
-#define RELEASED_FAILED_TASK "termination of task "
-#define RELEASED_ROLLBACK "update rolled back"
-#define RELEASED_ROLLBACK_RESUMED "rollback resumed"
+#define FAILED_TASK_PHRASE \
+	"termination of task " /* Docker's, which its API has in place of an ID */
 
 /* ---- Tasks ---- */
 
-/*
- * A code that an older daemon left behind belongs to an earlier state, or stands beside a released
- * message. So a code counts only in its own state, and a released message takes precedence.
- */
+/* A code counts only in its own state, because it may stay when the task advances. */
 enum task_wait task_wait_of(const struct task_status *s)
 {
-	if (s->state == TASK_RUNNING && !s->unhealthy)
-		return TASK_WAIT_NONE;
-	for (size_t i = TASK_WAIT_NONE + 1; i < ARRAY_LEN(waits); i++)
-		if (s->state == waits[i].state && str_same(s->message, waits[i].released))
-			return (enum task_wait)i;
-	if (s->wait < ARRAY_LEN(waits) && s->state == waits[s->wait].state)
-		return (enum task_wait)s->wait;
-	return TASK_WAIT_NONE;
-}
+	static const enum task_state states[] = {[TASK_WAIT_HEALTH] = TASK_STARTING,
+						 [TASK_WAIT_READINESS] = TASK_STARTING,
+						 [TASK_WAIT_LISTENER] = TASK_STARTING,
+						 [TASK_WAIT_ADDRESS] = TASK_NEW,
+						 [TASK_WAIT_RELEASE] = TASK_RUNNING};
 
-enum exit_cause exit_cause_of(const struct task_exit *x)
-{
-	if (x->cause)
-		return (enum exit_cause)x->cause;
-	for (size_t i = EXIT_CAUSE_OTHER + 1; i < ARRAY_LEN(released_exits); i++)
-		if (str_same(x->err, released_exits[i]))
-			return (enum exit_cause)i;
-	return EXIT_CAUSE_OTHER;
+	if (s->wait >= ARRAY_LEN(states) || s->state != states[s->wait] ||
+	    (s->state == TASK_RUNNING && !s->unhealthy))
+		return TASK_WAIT_NONE;
+	return (enum task_wait)s->wait;
 }
 
 /* ---- Nodes and schedules ---- */
 
-#define NODE_CODE_LEFT 1
-#define NODE_CODE_DEFERRED 2
-
-/*
- * Returns the stored form of a code: the code in the low byte, below a hash (FNV-1a) of its
- * message. The code therefore lapses when any daemon replaces the message.
- */
-static uint32_t code_bind(uint8_t code, const char *message)
+uint32_t status_code_bind(uint8_t code, const char *message)
 {
 	const char *text = str_or_empty(message);
 	const uint32_t hash = fnv32_add(FNV32_BASIS, text, strlen(text));
@@ -86,25 +44,24 @@ static uint32_t code_bind(uint8_t code, const char *message)
 /* Returns the code that was stored with this message, or 0. */
 static uint8_t code_read(uint32_t stored, const char *message)
 {
-	return stored == code_bind((uint8_t)stored, message) ? (uint8_t)stored : 0;
+	return stored == status_code_bind((uint8_t)stored, message) ? (uint8_t)stored : 0;
 }
 
 void node_left_set(struct node_status *s, const char *message)
 {
 	s->state = NODE_DOWN;
-	s->code = code_bind(NODE_CODE_LEFT, message);
+	s->code = status_code_bind(NODE_CODE_LEFT, message);
 	str_set(&s->message, message);
 }
 
 bool node_has_left(const struct node_status *s)
 {
-	return s->state == NODE_DOWN && (code_read(s->code, s->message) == NODE_CODE_LEFT ||
-					 str_same(s->message, RELEASED_NODE_LEFT));
+	return s->state == NODE_DOWN && code_read(s->code, s->message) == NODE_CODE_LEFT;
 }
 
 void node_deferred_set(struct node_status *s, const char *message)
 {
-	s->code = code_bind(NODE_CODE_DEFERRED, message);
+	s->code = status_code_bind(NODE_CODE_DEFERRED, message);
 	str_set(&s->message, message);
 }
 
@@ -115,20 +72,13 @@ bool node_is_deferred(const struct node_status *s)
 
 void schedule_skip_set(struct job_schedule *s, enum schedule_skip skip, const char *decision)
 {
-	s->code = code_bind((uint8_t)skip, decision);
+	s->code = status_code_bind((uint8_t)skip, decision);
 	str_set(&s->decision, decision);
 }
 
 enum schedule_skip schedule_skip_of(const struct job_schedule *s)
 {
-	const char *decision = str_or_empty(s->decision);
-	uint8_t code = code_read(s->code, decision);
-
-	if (code)
-		return (enum schedule_skip)code;
-	if (str_has_prefix(decision, RELEASED_SKIP_OVERLAP))
-		return SCHEDULE_SKIP_OVERLAP;
-	return str_has_prefix(decision, RELEASED_SKIP) ? SCHEDULE_SKIP_MISSED : SCHEDULE_SKIP_NONE;
+	return (enum schedule_skip)code_read(s->code, s->decision);
 }
 
 /* ---- Updates ---- */
@@ -137,22 +87,12 @@ char *update_failed_task(const struct update_status *u)
 {
 	const char *message = str_or_empty(u->message), *id;
 
-	/* If the message does not name the task, an older leader has replaced it. */
+	/* The field lapses when the message is replaced, and clients get only the message. */
 	if (u->task && strstr(message, u->task))
 		return xstrdup(u->task);
-	id = strstr(message, RELEASED_FAILED_TASK);
+	id = strstr(message, FAILED_TASK_PHRASE);
 	if (!id)
 		return NULL;
-	id += strlen(RELEASED_FAILED_TASK);
+	id += strlen(FAILED_TASK_PHRASE);
 	return xstrndup(id, strcspn(id, ":;, "));
-}
-
-bool rollback_is_automatic(const struct update_status *u)
-{
-	const char *message = str_or_empty(u->message);
-
-	/* An older leader leaves the flag behind when it resumes a paused rollback. */
-	return u->state == UPDATE_ROLLBACK_STARTED &&
-	       !str_has_prefix(message, RELEASED_ROLLBACK_RESUMED) &&
-	       (u->automatic || str_has_prefix(message, RELEASED_ROLLBACK));
 }

@@ -2,9 +2,8 @@
  * The codes that are stored beside status messages.
  *
  * A message is written for users and may be reworded, so decisions depend on the code beside it.
- * Releases up to feature level 8 store only the message. Their daemons also write back the fields
- * that they do not know, so they can replace a message and leave its code behind. The functions
- * here return the right code in all of these cases, and nothing else reads the stored codes.
+ * A code may outlast the state or the message that it was stored with, so read it with the
+ * functions here. object_migrate.h adds the codes that earlier releases did not store.
  */
 #pragma once
 
@@ -17,9 +16,15 @@ struct node_status;
 
 /* Returns what a task waits for. */
 enum task_wait task_wait_of(const struct task_status *s);
-/* Returns why a container exited. */
-enum exit_cause exit_cause_of(const struct task_exit *x);
 
+/*
+ * Returns the stored form of a node's or a schedule's code: the code in the low byte, below a hash
+ * (FNV-1a) of its message. The code therefore lapses when the message is replaced.
+ */
+uint32_t status_code_bind(uint8_t code, const char *message);
+
+/* Why a node is down. These numbers are stored. */
+enum node_code { NODE_CODE_LEFT = 1, NODE_CODE_DEFERRED };
 /* Marks a node as down because it has left the swarm. */
 void node_left_set(struct node_status *s, const char *message);
 /* Returns whether the node is down because it has left the swarm. */
@@ -42,5 +47,3 @@ enum schedule_skip schedule_skip_of(const struct job_schedule *s);
 
 /* Returns the ID of the task that paused or undid an update, or NULL. The caller frees it. */
 char *update_failed_task(const struct update_status *u);
-/* Returns whether a failure began the rollback in progress, and it has not paused since. */
-bool rollback_is_automatic(const struct update_status *u);

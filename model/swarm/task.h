@@ -76,7 +76,7 @@ struct task_exit {
 	int64_t exit_code;
 	char *err;       /* the reason, if more than the code is known */
 	char *container; /* NULL if the container had disappeared */
-	uint32_t cause;  /* enum exit_cause; read it with exit_cause_of() */
+	uint32_t cause;  /* enum exit_cause */
 	struct table_rest *rest;
 };
 extern const struct table task_exit_table;
@@ -100,7 +100,7 @@ enum task_wait {
 	TASK_WAIT_ADDRESS,
 	/*
 	 * It is still RUNNING although its process has exited. `unhealthy` is set with it, so that
-	 * managers of every release take the task out of the load balancers.
+	 * the managers take the task out of the load balancers.
 	 */
 	TASK_WAIT_RELEASE,
 };
@@ -151,7 +151,7 @@ extern const struct table task_quota_table;
 
 /* Whether a task may start while another one of its slot writes to its volumes on that node. */
 enum task_overlap {
-	TASK_OVERLAP_UNKNOWN, /* the manager is of an earlier release */
+	TASK_OVERLAP_UNKNOWN, /* it was not recorded, or depends on the template */
 	TASK_OVERLAP_FORBIDDEN,
 	TASK_OVERLAP_ALLOWED,
 };
@@ -190,7 +190,7 @@ struct task {
 	int64_t not_before;
 	/*
 	 * The leader's wall clock when it learned that the task had ended, in ns. 0 if the task is
-	 * alive or an older manager recorded its end.
+	 * alive, or the time was not recorded.
 	 */
 	int64_t ended;
 	/* Earlier failures of this template in this slot, which MaxAttempts limits. */

@@ -21,7 +21,7 @@ struct version_origin {
 	bool rollback;     /* also set if the version that it returned to is not known */
 	uint64_t index;    /* the store version of the request that caused it; 0 if unknown */
 	/* The other members are used only in the current version. */
-	uint64_t template_version; /* differs from the service's after an older leader's update */
+	uint64_t template_version; /* differs from the service's if an update was not recorded */
 	char *redeployer;          /* who last asked whether the tag has moved */
 	/* The builds of one tag that were rolled back, with the time of that as `tagged_ns`. */
 	struct image_pins rejected;
@@ -29,7 +29,8 @@ struct version_origin {
 };
 extern const struct table version_origin_table;
 
-/* Returns the current version's number. An older leader changes a service without counting. */
+/* Returns the current version's number. Releases before 0.3.0 changed a service without counting.
+ */
 uint64_t service_version_number(const struct service *s);
 
 /* Returns whether a rollback created the version. `origin` may be NULL. */

@@ -27,8 +27,8 @@ static int64_t marked_end(int64_t date_ns, struct clock_mark then, struct clock_
 }
 
 /*
- * A mark without any downtime is missing (see UPTIME_ORIGIN). An older leader may have set the date
- * after any number of steps, so the date holds for refusals, and no deletion precedes it.
+ * A mark without any downtime is missing (see UPTIME_ORIGIN). An earlier release may have set the
+ * date after any number of steps, so the date holds for refusals, and no deletion precedes it.
  */
 int64_t lifetime_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
 {

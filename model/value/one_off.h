@@ -16,7 +16,6 @@
 #include "model/value/clock_mark.h"
 
 /* The name of the feature in the error about an older manager. */
-#define ONE_OFF_FEATURE "running a one-off task"
 #define ATTACHED_RUN_FEATURE "`service run` without --detach"
 
 struct one_off {

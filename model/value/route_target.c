@@ -77,13 +77,3 @@ bool route_targets_equal(const struct route_targets *a, const struct route_targe
 			return false;
 	return a->n == b->n;
 }
-
-bool route_targets_are_new(const struct strmap *labels)
-{
-	auto_route_targets targets = route_targets_read(labels);
-
-	LIST_EACH (target, &targets)
-		if (target->route || target->protocol > ROUTE_H2C)
-			return true;
-	return false;
-}

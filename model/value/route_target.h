@@ -36,5 +36,3 @@ bool route_ports_within(const struct route_targets *a, const struct route_target
 bool route_ports_equal(const struct route_targets *a, const struct route_targets *b);
 /* Returns whether both have the same routes, ports and protocols. */
 bool route_targets_equal(const struct route_targets *a, const struct route_targets *b);
-/* Returns whether a service's labels need FEATURE_NAMED_ROUTES. */
-bool route_targets_are_new(const struct strmap *labels);

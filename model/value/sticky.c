@@ -144,7 +144,7 @@ enum sticky_mode sticky_mode_of(const struct strmap *labels)
 	return strcmp(value, "prefer") == 0 ? STICKY_PREFER : STICKY_OFF;
 }
 
-static bool reset_was_used(const struct sticky_status *status, const char *value)
+bool sticky_reset_was_used(const struct sticky_status *status, const char *value)
 {
 	uint8_t hash[STICKY_HASH_LEN];
 
@@ -156,7 +156,7 @@ void sticky_reset_remember(struct sticky_status *status, const char *value)
 {
 	struct bytes *used = &status->used;
 
-	if (!str_is_set(value) || reset_was_used(status, value))
+	if (!str_is_set(value) || sticky_reset_was_used(status, value))
 		return;
 	if (used->n >= (size_t)LIMIT_STICKY_RESETS * STICKY_HASH_LEN) {
 		used->n -= STICKY_HASH_LEN;
@@ -165,7 +165,7 @@ void sticky_reset_remember(struct sticky_status *status, const char *value)
 	sticky_digest_add(used, value);
 }
 
-/* `reset` follows the label even to an earlier value, because older managers compare only that. */
+/* `reset` follows the label even to an earlier value. */
 void sticky_reset_apply(struct sticky_status *status, const char *value)
 {
 	if (!str_is_set(value) || strcmp(value, str_or_empty(status->reset)) == 0)
@@ -180,7 +180,7 @@ bool sticky_is_outdated(const struct sticky_status *status, const struct strmap 
 	const char *reset = strmap_get(labels, STICKY_RESET_LABEL);
 
 	return !status || (str_is_set(reset) && strcmp(reset, str_or_empty(status->reset)) != 0 &&
-			   !reset_was_used(status, reset));
+			   !sticky_reset_was_used(status, reset));
 }
 
 static int slot_order(const void *key, const void *item)

@@ -73,6 +73,8 @@ enum sticky_mode sticky_mode_of(const struct strmap *labels);
 bool sticky_is_outdated(const struct sticky_status *status, const struct strmap *labels);
 /* Records a value of the reset label, or nothing for NULL, so that it never releases a slot. */
 void sticky_reset_remember(struct sticky_status *status, const char *value);
+/* Returns whether the value is recorded as used. */
+bool sticky_reset_was_used(const struct sticky_status *status, const char *value);
 /* Likewise, and makes it the latest value. */
 void sticky_reset_apply(struct sticky_status *status, const char *value);
 /* Returns the entry of a slot, which is added if necessary. */

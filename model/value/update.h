@@ -34,7 +34,7 @@ const char *update_state_name(enum update_state state);
 /* The status of the latest update. It is absent if no task had to be replaced. */
 struct update_status {
 	enum update_state state;
-	bool automatic; /* a failure began the rollback; read it with rollback_is_automatic() */
+	bool automatic; /* a failure began the rollback, and it has not paused since */
 	int64_t started;
 	int64_t completed; /* 0 until it completes */
 	char *message;

@@ -35,7 +35,7 @@ struct call_card {
 	bool query;                               /* the receiver must not act on this card */
 	bool wants_inventory;
 	/* The remaining members are set in responses. */
-	bool manages;     /* its manager is running; earlier releases do not set this */
+	bool manages;     /* its manager is running */
 	char *leader;     /* the leader's hostname, if there is a leader */
 	uint64_t version; /* its store version */
 	bool held;        /* its manager is off because its directory is a copy */

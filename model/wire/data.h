@@ -84,7 +84,7 @@ struct data_access {
 	struct strs services;
 	int64_t since;     /* ns */
 	uint64_t position; /* of the last entry that was received, or 0 */
-	bool hide_ui;      /* omit the requests to the web UI; from FEATURE_KEPT_LOGS on */
+	bool hide_ui;      /* omit the requests to the web UI */
 	struct table_rest *rest;
 };
 extern const struct table data_access_table;
@@ -109,12 +109,11 @@ struct data_request {
 	bool err;
 	bool all; /* send all entries, not the last `tail` of each task */
 	uint64_t tail;
-	int64_t until;              /* in ns; 0 means no limit */
-	uint32_t kind;              /* enum data_kind */
-	char *task;                 /* DATA_KIND_EXEC: the target task */
-	struct data_access *access; /* DATA_KIND_ACCESS_LOG */
-	struct archive_query
-		*archive; /* DATA_KIND_LOGS (log_archive.h); NULL from older managers */
+	int64_t until;                 /* in ns; 0 means no limit */
+	uint32_t kind;                 /* enum data_kind */
+	char *task;                    /* DATA_KIND_EXEC: the target task */
+	struct data_access *access;    /* DATA_KIND_ACCESS_LOG */
+	struct archive_query *archive; /* DATA_KIND_LOGS (log_archive.h) */
 	struct table_rest *rest;
 };
 extern const struct table data_request_table;

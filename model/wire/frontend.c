@@ -57,7 +57,7 @@ const struct kept_targets *frontend_kept(const struct service *s, uint64_t templ
 {
 	static const struct kept_targets none;
 
-	/* an older leader may have rolled back to it */
+	/* an earlier release may have rolled back to it */
 	if (!s || s->template_version == template_version)
 		return &none;
 	LIST_EACH (k, &s->kept)
@@ -126,8 +126,6 @@ struct route_targets frontend_route_targets(const struct service *s, uint64_t te
 			t->port = other->port;
 			t->protocol = other->protocol;
 		}
-		if (kept->route && !t->route)
-			t->port = kept->route_port;
 	}
 	return targets;
 }
@@ -239,7 +237,7 @@ uint32_t frontend_weight(const struct service *s, const struct node *n)
 
 uint32_t node_mesh_number(const struct node *n)
 {
-	return n && n->description.feature_level >= FEATURE_NETWORKING ? n->number : 0;
+	return n ? n->number : 0;
 }
 
 int64_t frontend_drain_ns(const struct service *s)
@@ -313,12 +311,8 @@ const char *task_no_traffic(const struct service *s, const struct task *t, const
 	if (!started || task_is_over(t) ||
 	    !(task_has_frontend(s, t) || t->status.unready || wait == TASK_WAIT_READINESS))
 		return NULL;
-	if (task_takes_traffic(s, t, n) && t->status.paused)
-		return "paused";
 	if (task_takes_traffic(s, t, n))
-		return service_in_mesh(s) && !node_mesh_number(n)
-			       ? "node too old for the routing mesh"
-			       : NULL;
+		return t->status.paused ? "paused" : NULL;
 	if (!n || n->status.state == NODE_DOWN)
 		return "node down";
 	if (t->status.unhealthy)

@@ -100,15 +100,6 @@ int frontend_addresses_check(const struct strmap *labels, struct err *e)
 	return on_label_read(labels, &l, e);
 }
 
-uint32_t publish_on_level(const struct strmap *labels)
-{
-	auto_on_list l = {0};
-
-	if (on_label_read(labels, &l, NULL) < 0 || !l.by_port.n)
-		return 0;
-	return l.general.n ? FEATURE_PUBLISH_ON : FEATURE_PORT_ADDRESSES;
-}
-
 const char *publish_default(const struct cluster_spec *spec)
 {
 	const struct service_defaults *d = spec ? spec->service_defaults : NULL;

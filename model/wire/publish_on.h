@@ -14,20 +14,13 @@
 #include "model/value/publish_address.h"
 
 /*
- * Precedes the general entries of a resolved list in which others name ports. Older nodes skip such
- * entries and keep those ports closed, so they never open a port too widely.
+ * Precedes the general entries of a resolved list in which others name ports.
  */
 #define PUBLISH_ON_OTHERS "others="
-
-#define PUBLISH_DEFAULT_FEATURE "a default for the label " PUBLISH_ON_LABEL
-#define PUBLISH_MIXED_FEATURE \
-	"the label " PUBLISH_ON_LABEL " with entries both with and without a port"
 
 /* Parses "ADDRESS:PORT[-PORT][/PROTOCOL]". Returns false for other text, or a wildcard address. */
 bool publish_address_parse(const char *text, struct publish_address *ret);
 
-/* Returns the feature level that the label's syntax needs, or 0. */
-uint32_t publish_on_level(const struct strmap *labels);
 /* Returns the swarm's default, or NULL. `spec` may be NULL. */
 const char *publish_default(const struct cluster_spec *spec);
 /* Validates the default in a request. Returns 0 or -EINVAL. */

@@ -7,7 +7,6 @@
 
 #include "base/mem.h"
 #include "model/swarm/grant.h"
-#include "model/value/features.h"
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
 
@@ -55,13 +54,4 @@ bool service_policy_changed(const struct service *old, const struct service *cur
 	table_free(&netpolicy_table, a);
 	table_free(&netpolicy_table, b);
 	return changed;
-}
-
-uint32_t service_policy_level(const struct service_spec *spec)
-{
-	const struct netpolicy p = service_spec_policy(spec);
-
-	if (strstr(str_or_empty(p.from), "./") || strstr(str_or_empty(p.to), "./"))
-		return FEATURE_RELATIVE_PEERS;
-	return netpolicy_restricts(&p) ? FEATURE_NETPOLICY : 0;
 }

@@ -17,5 +17,3 @@ struct netpolicy service_spec_policy(const struct service_spec *spec);
 struct netpolicy *service_policy(const struct service *s, uint64_t template_version);
 /* Returns whether the policy of any tasks may differ. Either service may be NULL. */
 bool service_policy_changed(const struct service *old, const struct service *cur);
-/* Returns the feature level that a node needs to enforce the policy, or 0 if there is none. */
-uint32_t service_policy_level(const struct service_spec *spec);

@@ -106,16 +106,12 @@ struct session_open {
 	struct node_description description;
 	char *data_addr; /* the address of its tunnels; if empty, the session's source address */
 	LIST_OF(struct session_known) known;
-	bool seeks; /* the agent fails over to another manager when this one's host is silent */
+	bool seeks;                    /* always set, for release 0.4.0 */
 	char *manager_addr;            /* "IP:PORT" of this node's manager; empty if it has none */
 	struct bytes held_key;         /* SHA-256 of the key of its current certificate */
-	struct generation *generation; /* the node's generation; NULL from earlier releases */
+	struct generation *generation; /* the node's generation */
 	uint64_t assigned_version;     /* the store version of its latest assignments, or 0 */
-	/*
-	 * The agent understands session_taken.failed. If the welcome has `reports_failures`, it
-	 * does not expect SESSION_STATUS_TAKEN before the response to its next heartbeat.
-	 */
-	bool patient;
+	bool patient;                  /* always set, for release 0.4.0 */
 	/* `assigned_version` was read from disk, so a power cut may have lowered it. */
 	bool version_stored;
 	bool has_volume_orders; /* it needs SESSION_VOLUMES even if there are no orders now */
@@ -138,18 +134,17 @@ struct session_welcome {
 	LIST_OF(struct session_manager) managers;
 	/*
 	 * For a node with the manager role: its Raft ID, or SESSION_NO_MEMBER while it has none.
-	 * Older managers send 0.
 	 */
 	uint64_t raft_id;
 	struct node_spec spec;        /* its labels, availability and role in the store */
 	struct generation generation; /* an agent that knows a newer one rejects the session */
-	bool registrations;           /* this manager supports SESSION_REGISTRATIONS */
-	bool withdraws;               /* this manager supports SESSION_WITHDRAWN */
+	bool registrations;           /* always set, for release 0.4.0 */
+	bool withdraws;               /* likewise */
 	uint64_t version;             /* the store version that `managers` comes from */
 	/* If set, the trust digest that the node should have (model/swarm/trust.h). */
 	struct bytes trust;
 	bool external_ca;      /* certificates may take longer to issue than an agent waits */
-	bool reports_failures; /* this manager supports session_open.patient */
+	bool reports_failures; /* always set, for release 0.4.0 */
 	uint32_t encryption;   /* enum encryption_mode */
 	/* While it is set, the node tests its encrypted tunnels. Each test has another value. */
 	uint64_t encryption_test;
@@ -178,6 +173,7 @@ struct session_status {
 };
 extern const struct table session_status_table;
 
+/* It may be delayed until the response to the next heartbeat. */
 struct session_taken {
 	uint64_t sequence;
 	bool failed; /* the statuses may not have been committed, so the agent must resend them */
@@ -202,7 +198,7 @@ struct session_assign {
 	struct strs gone_tasks;
 	struct strs gone_networks;
 	bool confirmed;  /* the manager had every committed change when the session opened */
-	uint64_t sender; /* random, and new whenever the manager starts; 0 from earlier releases */
+	uint64_t sender; /* random, and new whenever the manager starts */
 	/*
 	 * If the sender has been the only manager since it started, the store version that it
 	 * started with; otherwise 0. A higher version from another sender shows that it lost
@@ -277,8 +273,7 @@ extern const struct table session_frontend_table;
 /*
  * An entry in a peer table, usually a task. An entry for a service sets only `task`, `stack` and
  * `frontend`, one for a mesh node only `task`, `tunnel`, `sources` and `node_number`, the one for
- * the ingress network only `task` and `ingress`, and SESSION_UPLINKS only `task` and `uplink_mtu`,
- * so older agents ignore them.
+ * the ingress network only `task` and `ingress`, and SESSION_UPLINKS only `task` and `uplink_mtu`.
  */
 struct session_peer {
 	char *task; /* the key: the ID of the task, service or node */
@@ -310,8 +305,8 @@ struct session_peer {
 	uint32_t canary_weight; /* the percentage of connections for all canaries together */
 	bool on_trial;          /* it is a routed canary, with or without a weight */
 	bool routed;            /* in the mesh's table: the HTTP proxy has a path to the task */
-	struct route_targets routes; /* one for each such path; older managers send none */
-	uint32_t route_port;         /* the first route's port, for older nodes */
+	struct route_targets routes; /* one for each such path */
+	uint32_t route_port;         /* only release 0.4.0 sets it, but the digest covers it */
 	bool node_down;              /* it is routed, and its node is down */
 	/* in a network's table: the service's network policy, or NULL */
 	struct netpolicy *policy;

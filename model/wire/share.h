@@ -69,9 +69,7 @@ enum share_registry {
 	SHARE_REGISTRY_BUSY = 2,    /* 429 or 5xx: it may have the tag */
 };
 
-/*
- * Fills the members of a share_name that a request does not use. Older managers require them all.
- */
+/* Fills the members of a share_name that a request does not use. All are required. */
 #define SHARE_UNUSED ((char *)"*")
 
 struct share_report {

@@ -24,7 +24,7 @@ struct trace_target {
  */
 int trace_target_parse(const char *text, struct trace_target *ret, struct err *e);
 
-/* Older clients know only three states, so a hop stores TRACE_UNCHECKED as a flagged note. */
+/* The API has only three states, so a hop stores TRACE_UNCHECKED as a flagged note. */
 enum trace_state { TRACE_OK, TRACE_NOTE, TRACE_FAILED, TRACE_UNCHECKED };
 extern const char *const trace_state_names[TRACE_FAILED + 1];
 
@@ -75,8 +75,7 @@ struct trace_note {
 	uint32_t protocol;              /* enum port_protocol */
 	uint32_t port;                  /* in the mesh, the published port; 0 for none */
 	LIST_OF(struct trace_hop) hops; /* only in a response */
-	bool flags_unchecked; /* the response flags what was not checked, which older nodes do not
-			       */
+	bool flags_unchecked;           /* always set in a response, for release 0.4.0 */
 	struct table_rest *rest;
 };
 extern const struct table trace_note_table;

@@ -4,7 +4,6 @@
 #include "model/wire/transfer.h"
 
 #include "base/limits/swarm/stream.h"
-#include "model/value/features.h"
 #include "model/wire/data.h"
 
 #define ERRNO_MAX 4095 /* the kernel's highest errno */
@@ -22,12 +21,6 @@ static const struct field transfer_request_fields[] = {
 };
 #undef T
 TABLE_DEFINE(transfer_request, transfer_request_fields, TABLE_REST(transfer_request));
-
-uint32_t transfer_request_level(const struct transfer_request *r)
-{
-	return r->kind > TRANSFER_VOLUME_IMPORT || r->stack || r->stacks.n ? FEATURE_SELF_SERVICE
-									   : FEATURE_TRANSFERS;
-}
 
 void transfer_join(struct transfer_end *a, struct transfer_end *b)
 {

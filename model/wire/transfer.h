@@ -40,9 +40,8 @@ struct transfer_request {
 	char *volume;
 	bool live;    /* export even while containers can write to the volume */
 	bool replace; /* import even if the volume has files */
-	/* The rest needs FEATURE_SELF_SERVICE. */
-	bool force;  /* as for DELETE /volumes/{name} */
-	char *stack; /* the stack that an imported volume must belong to, or NULL */
+	bool force;   /* as for DELETE /volumes/{name} */
+	char *stack;  /* the stack that an imported volume must belong to, or NULL */
 	struct strs
 		stacks; /* a scoped token's patterns; the volumes of other stacks do not exist */
 	char *node;     /* the name under which the node reports a trace */
@@ -55,8 +54,6 @@ struct transfer_request {
 	struct table_rest *rest;
 };
 extern const struct table transfer_request_table;
-/* Returns the feature level of the nodes that understand the whole request. */
-uint32_t transfer_request_level(const struct transfer_request *r);
 
 struct transfer_end;
 

@@ -157,7 +157,7 @@ struct usage_report {
 	char *manager;                      /* the ID of the agent's manager, which sets it */
 	struct node_findings findings;
 	struct proxy_traffic *traffic;   /* NULL without a proxy */
-	struct tunnel_report *tunnels;   /* NULL from earlier releases */
+	struct tunnel_report *tunnels;   /* may be NULL */
 	struct archive_summary *archive; /* log_archive.h; NULL if it is unknown */
 	struct table_rest *rest;
 };

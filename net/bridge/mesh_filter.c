@@ -5,9 +5,6 @@
 
 #include "base/mem.h"
 
-/* Release 0.1.0 routes requests by this mark. Its rules stay until a manager sends the services. */
-#define MARK_OLD_REQUEST "0x73680003"
-
 /*
  * Only replies, and requests that the exit node has translated, may come from the mesh. Requests
  * are marked for policy routing here, because a firewall's reverse path filter must see the mark.
@@ -20,8 +17,7 @@ void mesh_filter_rules(struct buf *s, const char *tag)
 
 	buf_addf(s,
 		 "table inet shoal_%s {\n"
-		 "chain from_mesh { ct direction reply accept\n"
-		 "  meta mark " MARK_OLD_REQUEST " accept\n",
+		 "chain from_mesh { ct direction reply accept\n",
 		 tag);
 	for (size_t i = 0; i < ARRAY_LEN(requests); i++)
 		buf_addf(s, "  ct original %s ct status dnat meta mark set 0x%x accept\n",

@@ -99,7 +99,7 @@ static void from_nodes_add(const struct net_host *h, const struct net_tunnel_fil
 
 /*
  * A node's packet passes whatever its VNI, so the first rule need not look that up. The tunnels'
- * socket serves one family, so the other one is left alone. Earlier releases had the chain `input`.
+ * socket serves one family, so the other one is left alone.
  */
 static void input_add(const struct net_host *h, const struct net_tunnel_filter *f, struct buf *ret)
 {
@@ -108,7 +108,6 @@ static void input_add(const struct net_host *h, const struct net_tunnel_filter *
 	int v = family_digit(f);
 
 	net_ip_format(&f->local, local);
-	buf_addf(ret, "add chain " TABLE " input\ndelete chain " TABLE " input\n", h->tag, h->tag);
 	buf_addf(ret,
 		 "table " TABLE " {\nchain data_port {\n"
 		 "  " VNI_WORD " != 0x%x %s daddr %s %s saddr @nodes%d accept\n"

@@ -317,14 +317,13 @@ static void images_resolved(struct stack_change *c, const struct err *e)
 		images_checked(&d->images, NULL);
 }
 
-/* An older manager would deploy commits without updating the stored input. */
 static void inputs_compute(struct commit_deploy *d)
 {
 	const struct store *store = manager_store(d->manager);
 	struct stack_request *r = &d->change.request;
 	const struct stack_follow *f = store_follow(store, r->name);
 
-	if (!f || control_feature_check(store, FEATURE_COMMIT_INPUTS, "", NULL) < 0)
+	if (!f)
 		return;
 	r->inputs = commit_inputs_new(r);
 	d->previous = table_dup(&commit_inputs_table, f->inputs);

@@ -1,8 +1,4 @@
-"""
-What the previous release has stored about volumes, backups and followed stacks serves this one.
-
-That release backs up no images and ships no files, so each node has the image, and the stack has only a secret.
-"""
+"""What the previous release has stored about volumes, backups and followed stacks serves this one."""
 
 import json
 import os
@@ -10,20 +6,18 @@ import os
 import outside
 import pytest
 from deploylib import service
-from dnslib import credentials
 from followlib import NEVER, NO_PROXY, secret_create, served
 from managerlib import all_vote
 from movelib import describe
 from recoverylib import join
 from releases import PREVIOUS_RELEASE
-from repositorylib import LONG_S, Repository, fails, ok, snapshots
+from repositorylib import LONG_S, Repository, ok, snapshots
 from swarmlib import BIN
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers, pytest.mark.elections]
 
 STACK_LABEL = {"com.docker.stack.namespace": "shop"}
-PROXY = ("proxy", "enable", "--acme-email=admin@example.com", "--acme-directory=https://127.0.0.1:9/directory")
 
 
 def commit(version, **labels):
@@ -111,40 +105,21 @@ def shop_start(followed, repository, old_client, **labels):
     return Shop(followed)
 
 
-def assert_new_features_are_refused(swarm, upgraded):
-    """Tries them through a new manager and the old ones. DNS records need no upgrade of the workers."""
-    old = sorted(set(swarm.managers) - set(upgraded))
-    for via in upgraded[0], *old:
-        assert "upgrade" in fails(swarm, via, "swarm", "update", "--encrypt")
-        assert not swarm.get(upgraded[0], "/swarm?consistent=1").get("Encrypted")
-        if old:
-            assert "upgrade" in fails(swarm, via, *PROXY, "--dns-records", "example.com=dns")
-            proxy = swarm.get(upgraded[0], "/proxy?consistent=1")
-            # An old daemon ignores the zone, and the client then reports that it has saved the rest.
-            assert "DNSRecords" not in proxy and proxy["Enabled"] == (via in old)
-    if old:
-        ok(swarm, upgraded[0], "proxy", "disable")
-
-
 def test_backups_a_standby_and_a_followed_stack_continue_throughout_an_upgrade(make_cluster, program, tmp_path):
     old_client, standby = program.resolve().with_name("shoal"), {"shoal.standby": "1s"}
     swarm = make_cluster(3, 2, NO_PROXY, shoald=program)
     all_vote(swarm)
-    secret_create(swarm, "dns", credentials("rfc2136"))
     with served(swarm, tmp_path, name="shop") as followed:
         shop = shop_start(followed, Repository(swarm.base).create(), old_client, **standby)
         shop.wait_standby_has(shop.back_up("old", old_client))
-        home, leader, upgraded = shop.node(), swarm.leader(), []
+        home, leader = shop.node(), swarm.leader()
         spare, = set(swarm.workers) - {home}
         for version, node in enumerate([*sorted(set(swarm.managers) - {leader}), leader, home, spare], 2):
             task = shop.task()["ID"]
             start_upgraded(swarm, program, node)
-            upgraded.append(node)
             swarm.leader()
             wait_for("all nodes are ready", lambda: {n["Status"]["State"] for n in swarm.get(
                 node if node in swarm.managers else "m1", "/nodes?consistent=1")} == {"ready"}, LONG_S)
-            if node != spare:
-                assert_new_features_are_refused(swarm, upgraded)
             shop.wait_standby_has(shop.back_up(f"after-{node}"))
             assert shop.task()["ID"] == task
             shop.assert_push_deploys(version, **standby)

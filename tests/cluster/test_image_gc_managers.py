@@ -48,7 +48,7 @@ def test_a_follower_vouches_for_its_original_and_copies_do_not(make_cluster):
 
 
 @pytest.mark.peers
-def test_an_upgrade_keeps_earlier_images_and_waits_for_a_manager(make_cluster, tmp_path):
+def test_an_upgrade_keeps_the_images_of_the_first_release(make_cluster, tmp_path):
     def install(source):
         for program in source.glob("shoal*"):
             shutil.copy(program, tmp_path / "next")
@@ -59,9 +59,8 @@ def test_an_upgrade_keeps_earlier_images_and_waits_for_a_manager(make_cluster, t
     earlier = spread(swarm, "m1", nodes)
     install(BIN)
     restart_eager(swarm, "w1")
-    later = spread(swarm, "m1", nodes)
-    wait_for("a warning", lambda: "cannot garbage-collect images: no manager" in swarm.log("w1"), LONG_S)
-    assert holders(swarm, later, nodes) == nodes
     restart_eager(swarm, "m1")
+    swarm.leader()
+    later = spread(swarm, "m1", nodes)
     wait_for("the new copy goes", lambda: holders(swarm, later, nodes) == ["m1"], LONG_S)
     assert holders(swarm, earlier, nodes) == nodes

@@ -12,7 +12,7 @@ from failoverlib import LAPSE_S, STAMPER, LeasedSlot
 from movelib import WRITER, Slot, cut_link, shoal, shoal_argv, slow_link
 from snapshotlib import volumes_on
 from storagelib import RestRepository
-from swarmlib import BIN, IMAGE
+from swarmlib import IMAGE
 from waiting import assert_stays, check_latency, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 2)]
@@ -273,36 +273,3 @@ def test_with_manual_failover_scaling_to_zero_and_a_shutdown_send_last_copies(sw
     swarm.tool("start", "w1")
     slot.wait("the other writer runs again", lambda: swarm.get("w1", "/containers/helper/json")["State"]["Running"])
     shoal(swarm, "rm", "-f", "helper", via="w1")
-
-
-def swarm_with_older_node(make_cluster, tmp_path, node):
-    """Returns a swarm in which that node runs the last release without last copies."""
-    program = tmp_path / "shoald"
-
-    def install(directory):
-        program.unlink(missing_ok=True)
-        program.symlink_to(directory / "shoald")
-
-    install(outside.release_programs("e6cdb6cd"))
-    swarm = make_cluster(1, 2, shoald=program)
-    install(BIN)
-    for other in sorted(set(swarm.nodes) - {node}):
-        swarm.tool("stop", other)
-        swarm.tool("start", other)
-    wait_for("all nodes are ready", lambda: all(n["Status"]["State"] == "ready" for n in swarm.get("m1", "/nodes")))
-    return swarm
-
-
-@pytest.mark.peers
-def test_an_older_standby_gets_the_last_copy_and_waits_for_the_lease(make_cluster, tmp_path):
-    slot = rarely_copied(swarm_with_older_node(make_cluster, tmp_path, "w2"))
-    slot.swarm.shut_down("w1")
-    assert_continues(slot, "w1", "w2")
-    assert "Lossless" not in slot.state()["Operation"]
-
-
-@pytest.mark.peers
-def test_the_slot_of_an_older_node_waits_for_it_after_a_shutdown(make_cluster, tmp_path):
-    slot = rarely_copied(swarm_with_older_node(make_cluster, tmp_path, "w1"))
-    slot.swarm.shut_down("w1")
-    assert_waits(slot)

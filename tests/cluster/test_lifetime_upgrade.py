@@ -1,4 +1,4 @@
-"""Lifetimes and the stored uptime while managers of earlier releases take part."""
+"""Lifetimes and the stored uptime while managers of the previous release take part."""
 
 import shutil
 import subprocess
@@ -6,11 +6,12 @@ import subprocess
 import outside
 import pytest
 from clocklib import DAY_S, ClockCluster, ahead_s, cluster_time_error
-from expirylib import compose, deploy, stacks
+from expirylib import compose, deploy
 from managerlib import set_raft, snapshot
+from releases import PREVIOUS_RELEASE
 from swarmlib import BIN, Refused
 from tokenlib import shoal, token
-from waiting import assert_stays, wait_for
+from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.elections]
 
@@ -36,10 +37,9 @@ def elect(swarm, wanted):
     wait_for(f"the election of one of {wanted}", leads, 180)
 
 
-@pytest.mark.parametrize("release", ["e6cdb6cd", "3c72b06d", "4b21d13e"])
-def test_lifetimes_survive_leaders_snapshots_and_backups_of_a_release(make_cluster, tmp_path, release):
+def test_lifetimes_survive_leaders_snapshots_and_backups_of_the_previous_release(make_cluster, tmp_path):
     """The clocks step under an upgraded leader, so only the stored uptime keeps the earlier lifetimes whole."""
-    old, names = outside.release_programs(release), []
+    old, names = outside.release_programs(PREVIOUS_RELEASE), []
     backup = "--key-file", tmp_path / "key", tmp_path / "backup"
     install(old, tmp_path)
     swarm = make_cluster(3, 1, kind=ClockCluster, shoald=tmp_path / "shoald")
@@ -53,8 +53,7 @@ def test_lifetimes_survive_leaders_snapshots_and_backups_of_a_release(make_clust
     def add(name):
         names.append(name)
         token(swarm, name, "read", ExpiresIn=DAY_S * 10**9)
-        if release == "e6cdb6cd":
-            deploy(swarm, name, compose({"replicas": 0}), "--expires=24h")
+        deploy(swarm, name, compose({"replicas": 0}), "--expires=24h")
 
     def tokens(node):
         return {t["Spec"]["Name"]: t["ExpiresAt"] for t in swarm.get(node, "/tokens?consistent=1")}
@@ -63,9 +62,8 @@ def test_lifetimes_survive_leaders_snapshots_and_backups_of_a_release(make_clust
         assert sorted(tokens(node)) == sorted(names)
         for name, end in tokens(node).items():
             assert abs(ahead_s(end) - STEP_S - DAY_S) < NEAR_S, name
-        for stack in swarm.get(node, "/stacks") if release == "e6cdb6cd" else ():
-            late_s = STEP_S if stack["Name"] == "old-leader" else 0
-            assert -NEAR_S < ahead_s(stack["Expiry"]["At"]) - STEP_S - DAY_S < late_s + NEAR_S, stack
+        for stack in swarm.get(node, "/stacks"):
+            assert abs(ahead_s(stack["Expiry"]["At"]) - STEP_S - DAY_S) < NEAR_S, stack
         return True
 
     add("before")
@@ -95,26 +93,3 @@ def test_lifetimes_survive_leaders_snapshots_and_backups_of_a_release(make_clust
         subprocess.run([programs / "shoal", "-H", f"unix://{swarm.socket('w1')}", "swarm", "restore",
                         "--advertise-addr", "10.200.1.1", *backup], check=True, stdin=subprocess.DEVNULL)
         wait_for("the restored swarm", lambda check=check: check("w1"), passing=(Refused,))
-
-
-@pytest.mark.timers("clock-confirm=1s")
-def test_a_stack_stays_after_an_older_leader_has_set_the_time_back(make_cluster, tmp_path):
-    old = outside.release_programs("e6cdb6cd")
-    install(old, tmp_path)
-    swarm = make_cluster(3, 0, kind=ClockCluster, shoald=tmp_path / "shoald")
-    for node, programs in (("m2", BIN), ("m3", BIN), ("m1", old)):
-        install(programs, tmp_path)
-        swarm.restart(node)
-        swarm.leader()
-    elect(swarm, ("m2", "m3"))
-    swarm.clocks(STEP_S)
-    wait_for("cluster time follows", lambda: cluster_time_error(swarm) > NEAR_S)
-    deploy(swarm, "pr", compose({"replicas": 0}), "--expires=20m")
-    install(BIN, tmp_path)
-    elect(swarm, ("m1",))
-    swarm.clocks(0)
-    wait_for("the correction", lambda: ahead_s(stacks(swarm)["pr"]["At"]) < STEP_S, 60)
-    swarm.restart("m1")
-    swarm.leader()
-    assert_stays("the stack stays", lambda: "pr" in stacks(swarm), 3)
-    assert abs(ahead_s(stacks(swarm)["pr"]["At"]) - 1200) < NEAR_S

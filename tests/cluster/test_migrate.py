@@ -211,7 +211,7 @@ def refusals(swarms, edit, *argv):
 
 
 def test_the_target_must_be_shoal(swarms):
-    assert "is not Shoal, or is too old" in refusals(swarms, lambda data: data.replace(b"+shoal", b"+other"))
+    assert "is not Shoal: check" in refusals(swarms, lambda data: data.replace(b"+shoal", b"+other"))
 
 
 @pytest.mark.slow

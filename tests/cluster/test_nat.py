@@ -121,11 +121,12 @@ def test_a_swarm_of_the_release_keeps_its_private_addresses(make_cluster, tmp_pa
     join(swarm, "w1", PUBLIC["m1"], AdvertiseAddr=PUBLIC["w1"])
     wait_for("the release takes the private addresses",
              lambda: all(swarm.get(n, "/info")["Swarm"]["NodeAddr"] == private[n] for n in swarm.nodes), 90)
-    overlay(swarm, "net")
-    tasks = {n: server(swarm, n) for n in swarm.nodes}
     install(BIN)
     for node in ("w1", "m1"):
         restart(swarm, node)
-        swarm.leader()
+    swarm.leader()
+    overlay(swarm, "net")
+    tasks = {n: server(swarm, n) for n in swarm.nodes}
+    for node in swarm.nodes:
         wait_for("the filter", lambda n=node: "_tunnels" in sh(swarm, n, "nft list tables"))
-        assert_connected(swarm, tasks)
+    assert_connected(swarm, tasks)

@@ -9,13 +9,12 @@ import outside
 import pytest
 import trafficlib
 from provisionlib import Hosts
+from releases import PREVIOUS_RELEASE, RELEASES
 from swarmlib import BIN
 from waiting import wait_for
 
 pytestmark = pytest.mark.slow
 PORT = 8080
-RELEASE_WITHOUT_NODE_UPGRADE = "4b21d13e"  # 0.2.0
-RELEASE_WITHOUT_BUILD_VERSION = "e6cdb6cd"  # 0.3.0
 
 
 @pytest.fixture(name="make_hosts")
@@ -88,17 +87,25 @@ def test_an_autolocked_swarm_is_upgraded_in_order_through_interruptions_and_lose
     assert "would be a downgrade" in hosts.node_command("upgrade", "--release", hosts.dist(hosts.version), code=1)
 
 
-def test_an_earlier_release_is_upgraded_from_a_client_that_uses_ssh(make_hosts):
-    hosts = make_hosts(2, 1, first=outside.release_programs(RELEASE_WITHOUT_NODE_UPGRADE))
+def test_a_node_that_is_too_old_stops_the_upgrade_before_it_begins(make_hosts):
+    hosts = make_hosts(1, 1, first=outside.release_programs(RELEASES[-2]))
+    for more in (), ("--skip", "m1"):
+        output = hosts.node_command("upgrade", "--release", hosts.dist(hosts.version), *more, code=1)
+        assert "runs Shoal 0.3.0, which is too old" in output and PREVIOUS_RELEASE in output and "reboot" in output
+    assert not hosts.installed()
+
+
+def test_the_previous_release_is_upgraded_from_a_client_that_uses_ssh(make_hosts):
+    hosts = make_hosts(2, 1, first=outside.release_programs(PREVIOUS_RELEASE))
     hosts.sh("m1", "shoal swarm update --autolock")
     output = hosts.run("w1", BIN / "shoal", "-H", "ssh://root@m1", "node", "upgrade", "--release",
                        hosts.dist(hosts.version))
-    assert "m1 (root@m1) from 0.2.0" in output and "the swarm accepts no changes" in output
+    assert "m1 (root@m1) from 0.4.0" in output and "the swarm accepts no changes" in output
     assert set(hosts.versions().values()) == {hosts.version}
 
 
 def test_each_node_gets_its_own_format_and_a_missing_one_changes_nothing(make_hosts):
-    hosts = make_hosts(1, 2, first=outside.release_programs(RELEASE_WITHOUT_BUILD_VERSION))
+    hosts = make_hosts(1, 2, first=outside.release_programs(PREVIOUS_RELEASE))
     hosts.register_deb("w1", "deinstall ok config-files")
     hosts.register_deb("w2")
     output = hosts.node_command("upgrade", "--release", hosts.dist(hosts.version), code=1)
@@ -111,7 +118,7 @@ def test_each_node_gets_its_own_format_and_a_missing_one_changes_nothing(make_ho
     client = hosts.tree(hosts.version) / "bin/shoal"
     client.parent.mkdir()
     shutil.copy(BIN / "shoal", client)
-    assert "from 0.3.0\n" in hosts.run("m1", client, "node", "upgrade", "--release", deb)
+    assert "from 0.4.0" in hosts.run("m1", client, "node", "upgrade", "--release", deb)
     assert hosts.installed() == ["m1", "w1", "w2:package"]
     assert set(hosts.versions().values()) == {hosts.version}
     hosts.wait_clean()

@@ -6,7 +6,6 @@ import re
 import subprocess
 import termios
 
-import outside
 import pytest
 from deploylib import deploy, finish, service, shoal, start_deploy, succeeds
 from swarmlib import BIN, IMAGE, TOP
@@ -110,13 +109,3 @@ def test_progress_fits_the_terminal(swarm):
     os.close(master)
     assert max(map(int, re.findall(rb"\x1b\[(\d+)A", screen))) == 4
     assert max(map(len, re.sub(r"\x1b\[[?\d]*[A-Za-z]", "", screen.decode()).splitlines())) == 40
-
-
-@pytest.mark.peers
-def test_the_verdicts_are_the_same_with_managers_of_0_2_0(make_cluster):
-    old = make_cluster(1, 0, shoald=outside.release_programs("4b21d13e") / "shoald")
-    test_the_good_file_deploys_after_a_rollback(old)
-    test_a_superseded_change_fails(old)
-    test_a_bad_build_under_the_same_tag_fails(old)
-    test_a_failure_is_reported_while_another_service_waits(old)
-    assert "requires a newer version" in shoal(old, "service", "run", "again_app").stderr

@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 
@@ -378,29 +377,3 @@ def test_the_log_goes_when_the_node_leaves(make_cluster):
     visit(swarm, "m1", "/first")
     swarm.ask("m1", "POST", "/swarm/leave?force=1")
     wait_for("the log is deleted", lambda: not log_dir(swarm, "m1").exists())
-
-
-@pytest.mark.slow
-@pytest.mark.peers
-def test_an_old_node_is_named_until_it_is_upgraded(make_cluster, tmp_path):
-    programs = tmp_path / "bin"
-    shutil.copytree(outside.release_programs("3c72b06d"), programs)
-    swarm = make_cluster(1, 1, shoald=programs / "shoald")
-    enable(swarm)
-    web_service(swarm, "web", NAME, 0, PLAIN)
-    assert "this manager is too old" in logs(swarm).stderr
-    shutil.rmtree(programs)
-    shutil.copytree(BIN, programs)
-
-    def upgrade(node):
-        swarm.tool("kill", node)
-        swarm.tool("start", node)
-        swarm.leader()
-
-    upgrade("m1")
-    assert "node w1: its version of Shoal has no access log" in logs(swarm).stderr
-    with following(swarm, tmp_path) as wait_printed:
-        wait_printed("node w1: its version")
-        upgrade("w1")
-        wait_for("a saved request", lambda: fetch(swarm, "w1", NAME, tls=False) and log_dir(swarm, "w1").exists())
-        wait_printed("web@w1")

@@ -8,17 +8,15 @@ import ipaddress
 import json
 import os
 import re
-import shutil
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import outside
 import pytest
 from proxylib import SERVE, connect, enable, fetch, haproxy_pids, request, web_service
 from swarmimages import shoal
-from swarmlib import BIN, IMAGE, Refused
+from swarmlib import IMAGE, Refused
 from trafficlib import answering, dial, host, ids, inside, node_address, published, run, socket_in, talk, wait_reached
 from waiting import assert_stays, wait_for
 
@@ -363,27 +361,3 @@ def test_hosts_with_one_address_family_and_a_strict_firewall_serve_a_remote_task
             return len(request(connection, "/large").text)
 
     wait_for("the whole response", lambda: size() == 500_000)
-
-
-@pytest.mark.peers
-def test_a_task_on_a_node_of_release_0_2_is_listed_until_the_upgrade(make_cluster, tmp_path):
-    def upgrade(node):
-        mixed.tool("kill", node)
-        mixed.tool("start", node)
-        mixed.leader()
-
-    programs = tmp_path / "bin"
-    shutil.copytree(outside.release_programs("4b21d13e"), programs)
-    mixed = make_cluster(1, 1, shoald=programs / "shoald")
-    tasks = web_service(mixed, "web", SITE, 2, PLAIN)
-    others = answering(mixed, "other", 2, ports=published(8080))
-    shutil.rmtree(programs)
-    shutil.copytree(BIN, programs)
-    upgrade("m1")
-    wait_for("the manager's new feature level", lambda: [enable(mixed, "-d")], passing=(AssertionError,))
-    wait_problem(mixed, "web", "A task on w1 gets no requests")
-    local = [t for t in tasks if t["NodeID"] == mixed.node_id("m1")]
-    wait_for("m1 to serve its own task", lambda: set(shares(mixed, "m1", 8)) == ids(local))
-    wait_reached(others, host(mixed, "hub"), node_address("w1"), 8080)
-    upgrade("w1")
-    wait_backends(mixed, tasks)

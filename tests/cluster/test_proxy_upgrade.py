@@ -6,6 +6,7 @@ import outside
 import pytest
 from deploylib import shoal, succeeds
 from proxylib import enable, wait_served, web_service
+from releases import PREVIOUS_RELEASE
 from swarmlib import BIN
 from waiting import wait_for
 
@@ -17,7 +18,7 @@ NAMED_ROUTE = ["--label-add=shoal.http.ui.host=ui.test", "--label-add=shoal.http
 @pytest.mark.parametrize("order", [("m1", "w1"), ("w1", "m1")])
 def test_routes_are_served_throughout_an_upgrade(make_cluster, tmp_path, order):
     programs = tmp_path / "bin"
-    shutil.copytree(outside.release_programs("3c72b06d"), programs)
+    shutil.copytree(outside.release_programs(PREVIOUS_RELEASE), programs)
     swarm = make_cluster(1, 1, shoald=programs / "shoald")
     enable(swarm)
     web_service(swarm, "web", "web.test", labels={"shoal.http.sticky": "true"}, on=["==w1"],
@@ -26,7 +27,6 @@ def test_routes_are_served_throughout_an_upgrade(make_cluster, tmp_path, order):
     shutil.rmtree(programs)
     shutil.copytree(BIN, programs)
     for upgraded, port in zip(order, ("81", "80")):
-        assert shoal(swarm, "service", "update", "-d", *NAMED_ROUTE, "web").returncode
         swarm.tool("kill", upgraded)
         swarm.tool("start", upgraded)
         swarm.leader()
@@ -34,7 +34,6 @@ def test_routes_are_served_throughout_an_upgrade(make_cluster, tmp_path, order):
         for node in swarm.nodes:
             wait_for("the new port", lambda n=node, p=port: wait_served(swarm, n, "web.test").text == p)
             assert wait_served(swarm, node, "web.test").headers["Set-Cookie"] == cookie
-    wait_for("a named route to be accepted",
-             lambda: not shoal(swarm, "service", "update", "-d", *NAMED_ROUTE, "web").returncode)
+    succeeds(shoal(swarm, "service", "update", "-d", *NAMED_ROUTE, "web"))
     for node in swarm.nodes:
         assert wait_served(swarm, node, "ui.test").text == "81"

@@ -4,15 +4,13 @@ import concurrent.futures
 import contextlib
 import json
 import re
-import shutil
 import threading
 
-import outside
 import pytest
 from calib import docker_ok
 from proxylib import enable, wait_served, web_service
 from recoverylib import form, join, shoal, succeed
-from swarmlib import BIN, IMAGE
+from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, token
 from trafficlib import answering, ask, change, dial, host, ids, is_refused, node_address, published
 from waiting import assert_stays, wait_for
@@ -373,40 +371,3 @@ def test_the_default_of_swarm_init_is_restored_from_a_backup(make_cluster, tmp_p
     succeed(swarm, "m2", "swarm", "restore", "--take-over", *files)
     succeed(swarm, "m2", "service", "scale", "--detach", "db=2")
     wait_open(swarm, {8001: {"lo"}}, ["m2"])
-
-
-@pytest.mark.peers
-@pytest.mark.parametrize("release", ["c94a4e5", "3c72b06d"])
-def test_an_older_node_never_opens_a_port_to_everyone(make_cluster, tmp_path, release):
-    def install(source):
-        for program in source.glob("shoal*"):
-            (tmp_path / program.name).unlink(missing_ok=True)
-            shutil.copy(program, tmp_path)
-
-    install(outside.release_programs(release))
-    swarm = make_cluster(2, 1, formed=False, shoald=tmp_path / "shoald")
-    done = shoal(swarm, "m2", "swarm", "init", "--default-publish-on=127.0.0.1")
-    assert done.returncode and "has ignored --default-publish-on" in done.stdout
-    succeed(swarm, "m2", "swarm", "leave", "--force")
-
-    install(BIN)
-    swarm.tool("stop", "m1")
-    swarm.tool("start", "m1")
-    form(swarm, "m1", "w1")
-    done = shoal(swarm, "m1", "swarm", "update", "--default-publish-on=127.0.0.1")
-    assert done.returncode and "requires a newer version of Shoal on 1 node; upgrade or remove: w1" in done.stdout
-    done = shoal(swarm, "m1", "service", "create", "--detach", f"--label={LABEL}=127.0.0.1:80,{PUBLIC}", IMAGE)
-    assert done.returncode and "with and without a port requires a newer version" in done.stdout
-    succeed(swarm, "w1", "swarm", "leave")
-    succeed(swarm, "m1", "node", "rm", "--force", "w1")
-    default_set(swarm, "127.0.0.1")
-
-    answering(swarm, "one", 1, ports=published(8001))
-    answering(swarm, "two", 1, ports=published(8002) + published(8003), labels={LABEL: "127.0.0.1:8002"})
-    join(swarm, "w1", "m1")
-    wait_for("w1 serves the mesh", lambda: ask(host(swarm, "w1"), "127.0.0.1", 8001))
-    assert_stays("the hub reaches no port",
-                 lambda: all(reached(swarm, port) <= {"lo"} for port in (8001, 8002, 8003)), 2)
-    assert shoal(swarm, "m1", "node", "promote", "w1").returncode
-    manager_token = swarm.get("m1", "/swarm")["JoinTokens"]["Manager"]
-    assert shoal(swarm, "m2", "swarm", "join", f"--token={manager_token}", f"{node_address('m1')}:2377").returncode

@@ -8,6 +8,7 @@ import subprocess
 
 import outside
 import pytest
+from releases import PREVIOUS_RELEASE
 from swarmlib import BIN, IMAGE
 from tokenlib import LISTEN, Client, token
 from waiting import wait_for
@@ -175,7 +176,7 @@ def test_access_follows_the_stack_that_wrote_the_log(swarm, mended):
     assert [client.ask("m1", "GET", f"/tasks/{inherited['ID']}").status for client in (heir, stranger)] == [200, 404]
 
 
-def test_a_node_of_an_earlier_release_is_upgraded_and_downgraded(make_cluster, tmp_path):
+def test_the_logs_of_a_task_of_the_previous_release_are_kept(make_cluster, tmp_path):
     def install(programs):
         swarm.kill_now("w1")
         swarm.wait_ended("w1")
@@ -187,11 +188,10 @@ def test_a_node_of_an_earlier_release_is_upgraded_and_downgraded(make_cluster, t
         wait_for(f"{expected}", lambda: logs(swarm, "m1", "--raw", "web") == (0, list(expected), ""), 60,
                  show=lambda: logs(swarm, "m1", "--raw", "web"))
 
-    link, release = tmp_path / "shoald", outside.release_programs("3c72b06d")
+    link, release = tmp_path / "shoald", outside.release_programs(PREVIOUS_RELEASE)
     link.symlink_to(BIN / "shoald")
     swarm = make_cluster(1, 1, shoald=link)
     install(release)
-    run_once(swarm, "web", "lost", "w1")
     run_once(swarm, "web", "kept", "m1")
     swarm.update("m1", "/services/web", spec("web", "live", "w1"))
     wait_lines("kept", "live")
@@ -206,13 +206,6 @@ def test_a_node_of_an_earlier_release_is_upgraded_and_downgraded(make_cluster, t
     files = sorted((swarm.dir / "w1/data/log-archive").glob("*/*"))
     assert len(files) == 2 and all(file.name.endswith("-json.log") for file in files)
 
-    install(release)
-    run_once(swarm, "other", "downgraded", "w1")
-    wait_lines("kept")
-    assert all(file.exists() for file in files)
-
-    install(BIN)
-    wait_lines("kept", "live")
     swarm.ask("w1", "POST", "/swarm/leave")
     wait_for("a warning", lambda: "node w1 is not available" in logs(swarm, "m1", "web")[2], 90)
     for program in BIN / "shoal", "docker":

@@ -7,8 +7,8 @@ import outside
 import pytest
 from accesslib import OperatorCa
 from registrylib import listen_in
-from ssolib import CALLBACK, CLIENT, REDIRECT, SECRET, Provider
-from swarmlib import BIN, Refused
+from ssolib import CALLBACK, CLIENT, REDIRECT, Provider
+from swarmlib import BIN
 from tokenlib import LISTEN, Client, shoal
 from trafficlib import HUB, host
 from waiting import wait_for
@@ -18,7 +18,7 @@ VERIFIER = "v" * 43
 STACK = {"Files": {"compose.yaml": "services: {web: {image: web, deploy: {replicas: 0}}}"}}
 
 
-def test_rules_and_tokens_outlast_mixed_versions_the_migration_and_an_old_backup(make_cluster, tmp_path):
+def test_rules_and_tokens_outlast_the_migration_and_an_old_backup(make_cluster, tmp_path):
     old, backup = outside.release_programs("e6cdb6cd"), ("--key-file", tmp_path / "key", tmp_path / "backup")
 
     def install(source):
@@ -26,23 +26,11 @@ def test_rules_and_tokens_outlast_mixed_versions_the_migration_and_an_old_backup
             (tmp_path / program.name).unlink(missing_ok=True)
             shutil.copy(program, tmp_path)
 
-    def restart(node):
-        install(BIN if node in upgraded else old)
-        swarm.tool("stop", node)
-        swarm.tool("start", node)
-
-    def elect(wanted):
-        """Restarts leaders until this manager leads."""
-        def leads():
-            if (leader := swarm.leader()) != wanted:
-                restart(leader)
-            return leader == wanted
-
-        wait_for(f"the election of {wanted}", leads, 180)
-
-    def upgrade(node):
-        upgraded.add(node)
-        restart(node)
+    def upgrade(*nodes):
+        install(BIN)
+        swarm.tool("stop", *nodes)
+        swarm.tool("start", *nodes)
+        upgraded.update(nodes)
         swarm.leader()
 
     def put(node, name, spec):
@@ -76,32 +64,10 @@ def test_rules_and_tokens_outlast_mixed_versions_the_migration_and_an_old_backup
         assert person.ask("m1", "PUT", "/stacks/shop?resolve-image=never", STACK).status == 201
         bare = {"Issuer": provider.url, "Claims": ["groups=qa"], "Role": "read"}
 
-        upgrade("m2")
-        elect("m1")
+        upgrade("m1", "m2")
+        assert_works("m1", "m2")
         put("m2", "qa", bare)
-        put("m2", "shop", {})
-        put("m2", "shop", {"KeysURL": "", "TrustEmail": False})
         assert rules("m1")["qa"][1]["ClientID"] == CLIENT
-        assert_works("m1", "m2")
-        assert "revoked the rule's tokens" in put("m2", "qa", {"ClientSecret": "wrong"})
-        put("m2", "qa", {"ClientSecret": ""})
-        cleared = rules("m2")["qa"][0]
-        put("m2", "qa", {})
-        with pytest.raises(Refused, match="upgrade all managers"):
-            put("m2", "qa", {"Scopes": ["groups"]})
-        with pytest.raises(Refused, match="upgrade all managers"):
-            swarm.ask("m2", "DELETE", "/people/ann@example.com")
-
-        elect("m2")
-        assert sign_in("m1").status == 502
-        put("m2", "shop", {"ClientSecret": SECRET})
-        put("m1", "ops", {**bare, "ClientID": CLIENT})
-        assert_works("m1", "m2")
-
-        upgrade("m1")
-        wait_for("the managers report their version", lambda: put("m1", "qa", {"TrustEmail": True}), passing=(Refused,))
-        put("m1", "qa", {"TrustEmail": False})
-        assert rules("m1")["qa"][0] == cleared
         assert_works("m1", "m2")
         for argv in ["token", "ls"], ["audit"], ["stack", "history", "shop"], ["service", "history", "shop_web"]:
             shown = shoal(swarm, "m1", *argv, "--filter=person=ann@example.com", "--format={{.Person}}")
@@ -110,8 +76,8 @@ def test_rules_and_tokens_outlast_mixed_versions_the_migration_and_an_old_backup
         person.wait_status("m2", 401)
         assert sign_in("m2").status == 403
 
-        shoal(swarm, "w1", "swarm", "leave", "--force")
         upgrade("w1")
+        shoal(swarm, "w1", "swarm", "leave", "--force")
         shoal(swarm, "w1", "swarm", "restore", "--advertise-addr", "10.200.1.1", *backup)
         shoal(swarm, "w1", "token", "confirm")
         assert_works("w1")

@@ -1,13 +1,12 @@
-"""Stacks that expire, with a removal that fails, a restored swarm, and a worker of an earlier release."""
+"""Stacks that expire, with a removal that fails, and a restored swarm."""
 
 import subprocess
 
-import outside
 import pytest
-from expirylib import VOLUMES, command, compose, deploy, expire, problems, stacks, start, volumes
-from swarmlib import IMAGE, Refused
+from expirylib import VOLUMES, command, compose, deploy, problems, stacks, start, volumes
+from swarmlib import Refused
 from tokenlib import shoal
-from waiting import assert_stays, wait_for
+from waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -68,35 +67,3 @@ def test_a_restored_swarm_removes_nothing(make_cluster, tmp_path):
     assert problems(swarm) == {("expiry-suspended", "a")}
     deploy(swarm, "a", text, "--expires=never")
     assert not problems(swarm) and stacks(swarm) == {"a": None}
-
-
-@pytest.mark.peers
-def test_a_volume_that_another_service_has_mounted_under_an_earlier_release_stays(make_cluster):
-    def restart(line):
-        (swarm.preloads / "w1.env").write_text(line)
-        for verb in "stop", "start":
-            swarm.tool(verb, "w1")
-
-    def refusal():
-        try:
-            swarm.ask("m1", "PUT", "/stacks/a?dry-run=1&resolve-image=never&expires=1h&expire-volumes",
-                      {"Files": {"compose.yaml": text}})
-        except Refused as refused:
-            return str(refused)
-        return ""
-
-    swarm, text = make_cluster(1, 1), compose(volumes={"data": {}, "shared": {}})
-    deploy(swarm, "a", compose({"replicas": 0}), "--expires=3d", VOLUMES)
-    restart(f'exec {outside.release_programs("3c72b06d")}/shoald "$@"\n')
-    wait_for("the refusal", lambda: "node w1 runs an older version" in refusal(), 60)
-    deploy(swarm, "a", text)
-    swarm.wait_running("m1", "a_app", 1, 60)
-    assert "upgrade" in command(swarm, "port-forward", "a_app", "0:80", status=1).lower()
-    command(swarm, "service", "create", "-d", "--name=other", "--constraint=node.hostname==w1",
-            "--mount=source=a_shared,target=/m", IMAGE)
-    swarm.wait_running("m1", "other", 1, 60)
-    restart("")
-    wait_for("w1 is upgraded", lambda: not refusal(), 60)
-    expire(swarm, "a", text, VOLUMES)
-    command(swarm, "service", "rm", "other")
-    assert_stays("the volume stays", lambda: volumes(swarm, "w1", "a_") == {"a_shared"}, 2)

@@ -5,21 +5,17 @@ import contextlib
 import itertools
 import random
 import re
-import shutil
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import outside
 import pytest
 from faultlib import paused
-from swarmlib import BIN
 from waiting import check_latency, chosen_seed, let_pass, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.elections]
 
 METRICS = "--metrics-addr=127.0.0.1:9323"
-RELEASE_WITH_FIXED_TIMEOUT = "4b21d13e"
 LARGE = base64.b64encode(bytes(490_000)).decode()
 NAMES = (f"c{i}" for i in itertools.count())
 
@@ -107,24 +103,3 @@ def test_forwarded_writes_outlast_a_leader_that_does_not_read_them(make_cluster)
             results = pool.map(lambda _: write(swarm, "m2"), range(16))
             let_pass(6, "the leader's receive window stays closed for longer than a Raft stream would allow")
         list(results)
-
-
-@pytest.mark.peers
-def test_a_manager_with_a_fixed_timeout_does_not_depose_a_starved_leader(make_cluster, tmp_path):
-    for program in outside.release_programs(RELEASE_WITH_FIXED_TIMEOUT).glob("shoal*"):
-        shutil.copy(program, tmp_path)
-    swarm = make_cluster(3, 0, METRICS, shoald=tmp_path / "shoald")
-    for program in BIN.glob("shoal*"):
-        (tmp_path / program.name).unlink(missing_ok=True)
-        shutil.copy(program, tmp_path)
-    upgraded = ["m1", "m2"]
-    for node in upgraded:
-        swarm.tool("stop", node)
-        swarm.tool("start", node)
-        wait_for(f"{node} to return", lambda n=node: write(swarm, n))
-    with paused(swarm.daemon("m3")):  # An old leader would step down by its fixed timeout.
-        wait_for("an upgraded leader", lambda: write(swarm, "m1"))
-        with starved(swarm, upgraded):
-            wait_adapted(swarm, upgraded)
-    with starved(swarm, upgraded):
-        assert_stable(swarm, upgraded)

@@ -3,7 +3,6 @@
 import concurrent.futures
 import subprocess
 
-import outside
 import pytest
 from swarmlib import BIN, IMAGE, TOOL
 from tokenlib import LISTEN, PORT, Client, shoal, token
@@ -162,21 +161,3 @@ def test_removing_a_quota_names_who_loses_its_limits(shop):
         "warning: these tokens can now deploy without quota shop: shop",
         "warning: these OIDC rules now let jobs deploy without quota shop: shop-ci",
         "shop"]
-
-
-@pytest.mark.peers
-def test_a_node_that_would_ignore_the_scope_gets_no_request(make_cluster, tmp_path):
-    daemon = tmp_path / "shoald"
-    daemon.symlink_to(outside.release_programs("3c72b06d") / "shoald")
-    swarm = make_cluster(1, 1, LISTEN, "--tls-swarm", shoald=daemon)
-    swarm.tool("stop", "m1")
-    daemon.unlink()
-    daemon.symlink_to(BIN / "shoald")
-    swarm.tool("start", "m1")
-    Client(swarm).wait_status("m1", 401)
-    swarm.ask("w1", "POST", "/volumes/create", {"Name": "bank_data", "Labels": {LABEL: "bank"}})
-    wait_for("an admin's list", lambda: "bank_data" in run(swarm, "volume", "ls", "--all-nodes", status=None))
-    listed = Team(swarm, "shop")("volume", "ls", "--all-nodes", status=1)
-    assert "too old" in listed and "bank_data" not in listed
-    assert "too old" in run(swarm, "volume", "import", "--node=w1", "--stack=shop", "-i", "/dev/null", "shop_data",
-                            status=1)

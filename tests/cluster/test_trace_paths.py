@@ -9,7 +9,6 @@ import contextlib
 import json
 import subprocess
 
-import outside
 import pytest
 from swarmlib import BIN
 from trafficlib import HUB, TCP, UDP, answering, ask, host, inside, node_address, published, run, task_address
@@ -188,21 +187,3 @@ def test_nodes_at_different_sites(make_cluster, name):
         wait_reachable(swarm, node, target)
         assert "packets of 1450 bytes reach" in judged(swarm, node, target)[1]
     assert is_answered(swarm, OVERLAY)
-
-
-@pytest.mark.peers
-def test_a_node_and_a_client_of_the_last_release(make_cluster, tmp_path):
-    old = outside.release_programs("c94a4e5")
-    daemon = tmp_path / "shoald"
-    daemon.symlink_to(old / "shoald")
-    swarm = deploy(make_cluster(1, 1, shoald=daemon))
-    swarm.tool("stop", "m1")
-    daemon.unlink()
-    daemon.symlink_to(BIN / "shoald")
-    swarm.tool("start", "m1")
-    wait_for("the old node's side", lambda: "older release" in trace(swarm, "m1", MESH, programs=old).stdout)
-    for programs in (old, BIN):
-        assert trace(swarm, "m1", MESH, programs=programs).returncode == 0
-    wait_for("the new node's side", lambda: "no foreign nftables" in trace(swarm, "w1", "client:81").stdout)
-    done = trace(swarm, "w1", "client:81")
-    assert done.returncode == 0 and "as far as it was checked" in done.stdout

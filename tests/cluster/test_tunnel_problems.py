@@ -3,7 +3,6 @@
 import contextlib
 import subprocess
 
-import outside
 import pytest
 from faultlib import paused
 from swarmlib import BIN
@@ -172,42 +171,3 @@ def test_the_problem_names_a_changed_port(make_cluster, family):
         (problem,) = wait_for("a problem", lambda: tunnel_problems(swarm), 60)
         assert "Allow UDP port 7789" in problem["Advice"]
     wait_passed(swarm)
-
-
-@pytest.mark.slow
-@pytest.mark.peers
-@pytest.mark.parametrize("old", ["m1", "w1"])
-def test_a_node_of_the_previous_release_causes_no_problem(make_cluster, old):
-    swarm = make_cluster(1, 2, formed=False)
-    (swarm.preloads / f"{old}.env").write_text(f'exec {outside.release_programs("3c72b06d")}/shoald "$@"\n')
-    for verb in "stop", "start":
-        swarm.tool(verb, old)
-    found(swarm, M1)
-    for node in swarm.workers:
-        join(swarm, node, M1)
-    answering(swarm, "web", 2, ports=published(PORT), on=["!=m1"])
-    wait_for("a response", lambda: is_served(swarm))
-    assert_stays("no problem", lambda: ask(host(swarm, "hub"), M1, PORT) and not tunnel_problems(swarm), 6)
-    if old == "w1":
-        wait_passed(swarm, "m1", "w2")
-    assert tunnel_state(swarm, old) is None
-    assert swarm.log("w2").count("session with a manager is open") == 1
-
-
-@pytest.mark.slow
-@pytest.mark.peers
-def test_probes_pass_between_this_release_and_the_one_that_diverts_none(make_cluster):
-    def run_release(node, old):
-        program = f"{outside.release_programs('e6cdb6cd')}/shoald"
-        (swarm.preloads / f"{node}.env").write_text(f'exec {program} "$@"\n' if old else "")
-        for verb in "stop", "start":
-            swarm.tool(verb, node)
-
-    swarm = make_cluster(1, 1)
-    answering(swarm, "web", 1, ports=published(PORT), on=["==w1"])
-    for old in True, False:
-        run_release("w1", old)
-        wait_for("a response", lambda: is_served(swarm))
-        with cloud_firewall(swarm, "udp dport 4789"):
-            wait_reported(swarm, "tunnel-blocked")
-        wait_passed(swarm)

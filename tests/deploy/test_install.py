@@ -8,6 +8,7 @@ import old_package
 import privileges
 import pytest
 from installlib import BUILD, IMAGE, SETTINGS, STARTS, TOP, replace, run, variant
+from releases import PREVIOUS_RELEASE
 from waiting import wait_for
 
 pytestmark = [privileges.needs_privileges,
@@ -16,6 +17,8 @@ slow = pytest.mark.slow
 needs_rpm = pytest.mark.skipif(not shutil.which("rpmbuild"), reason="needs rpm")
 only_latest = pytest.mark.parametrize("old_deb", ["0.2.0"], indirect=True)
 LABELS = """echo '{"labels": ["place=cellar"]}' >""" + SETTINGS
+STOP = "systemctl stop shoald.socket shoald.service"
+REBOOT = f"{STOP}; umount -R /run/shoal/* 2>/dev/null || true; rm -rf /run/shoal"
 ONLY_SETTINGS = ["/etc/shoal", SETTINGS]
 
 
@@ -162,6 +165,21 @@ def test_a_refused_upgrade_leaves_the_daemon_running(host, tree, newer, tmp_path
 
 
 @slow
+def test_a_manager_refuses_the_upgrade_while_a_node_is_too_old(host, tree, newer):
+    def upgrade(*nodes):
+        listing = "".join(f"{node}\n" for node in nodes)
+        return host.attempt(f"""client=/opt/shoal/current/bin/shoal; rm $client
+                                printf '#!/bin/sh\\necho "{listing}"' >$client; chmod +x $client; {install(newer)}""")
+
+    host.sh(install(tree))
+    before = host.daemon()
+    for old in "0.3.0,Ready,,old", "0.3.0+git20270101,Down,Unreachable,old":
+        status, output = upgrade("0.4.0,Ready,Leader,m1", old)
+        assert status and "node old runs Shoal 0.3.0" in output and host.daemon() == before
+    assert upgrade("0.4.0,Ready,Leader,m1", "0.3.0,Down,,gone", ",Unknown,,joining")[0] == 0
+
+
+@slow
 def test_a_daemon_that_does_not_start_is_rolled_back(host, tree, broken):
     host.sh(install(tree))
     container, program, files = host.start_container(), host.daemon()[1], host.files()
@@ -237,11 +255,17 @@ def test_an_upgrade_that_is_killed_at_any_step_can_be_repeated(host, tree, newer
 @needs_rpm
 @pytest.mark.parametrize("old_deb", old_package.RELEASES, indirect=True)
 @pytest.mark.parametrize("method", ["tarball", "deb"])
-def test_takeover_from_the_package_of_an_earlier_release(host, tree, packages, old_deb, method):
-    host.sh(f"dpkg --install {old_deb}")
-    container = host.start_container()
-    host.sh(f"{LABELS}; {packages.get(method, install(tree))}")
+def test_an_old_package_is_replaced_only_after_a_reboot_without_its_daemon(host, tree, packages, old_deb, method):
+    host.sh(f"dpkg --install {old_deb}; shoal volume create data")
+    before = host.daemon(), host.files()
+    error = host.fails(packages.get(method, install(tree)))
+    assert "too old" in error and PREVIOUS_RELEASE in error and "reboot" in error
+    assert (host.daemon(), host.files()) == before
+    assert "too old" in host.fails(f"{STOP}; {packages.get(method, install(tree))}")
+
+    host.sh(f"{REBOOT}; {LABELS}; {packages.get(method, install(tree))}; shoal volume inspect data")
     assert host.daemon()[1].startswith("/usr/lib/shoal/" if method == "deb" else "/opt/shoal/")
+    container = host.start_container()
     assert_kept(host, container)
     if method == "tarball":
         assert host.sh("dpkg-divert --list '*shoal*'; ls /var/lib/dpkg/info | grep '^shoal' || true") == ""
@@ -250,12 +274,12 @@ def test_takeover_from_the_package_of_an_earlier_release(host, tree, packages, o
 
 
 @slow
-@only_latest
-def test_a_takeover_keeps_the_package_until_the_new_daemon_runs(host, tree, broken, old_deb):
-    host.sh(f"dpkg --install {old_deb}")
+@needs_rpm
+def test_a_takeover_keeps_the_package_until_the_new_daemon_runs(host, tree, broken, packages):
+    host.sh(packages["deb"])
     container, files = host.start_container(), host.files()
     assert "the previous version is in use again" in host.fails(f"{LABELS}; {install(broken)}")
-    assert (host.daemon()[1], host.files()) == ("/usr/bin/shoald", files)
+    assert (host.daemon()[1], host.files()) == ("/usr/lib/shoal/bin/shoald", files)
     for step in itertools.count(1):  # each run continues from what the last one left
         if not interrupted(host, tree, step):
             break
@@ -267,7 +291,8 @@ def test_a_takeover_keeps_the_package_until_the_new_daemon_runs(host, tree, brok
 @slow
 @only_latest
 def test_a_takeover_with_a_unit_that_names_the_package_s_daemon(host, tree, old_deb):
-    host.sh(f"dpkg --install {old_deb}; cp /usr/lib/systemd/system/shoald.service /etc/systemd/system; {install(tree)}")
+    host.sh(f"dpkg --install {old_deb}; cp /usr/lib/systemd/system/shoald.service /etc/systemd/system; {REBOOT}")
+    host.sh(install(tree))
     assert host.daemon()[1].startswith("/opt/shoal/")
 
 

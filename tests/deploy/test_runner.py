@@ -191,12 +191,6 @@ def test_tiers_and_part_names(words, tier, chosen):
     assert (args.tier, args.parts) == (tier, chosen.split())
 
 
-@pytest.mark.parametrize("name", "gcc rules deploy host cluster asan memory lint clang chaos races vm systems year "
-                                 "soak faults sweep flaws fuzz coverage mutants tidy".split())
-def test_the_names_of_earlier_releases_are_accepted(name):
-    assert run.arguments([name]).parts
-
-
 @pytest.mark.parametrize("words, message", [
     ("hosts", "unknown part: hosts"), ("host quick", "quick is a tier"), ("slow vm", "does not have vm"),
     ("--resume unit:fuzz", "are not recorded"), ("--resume --explore", "set SHOAL_SEED"),

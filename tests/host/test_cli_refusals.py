@@ -44,4 +44,4 @@ def test_a_missing_route_is_explained(server, command):
             ("no-route", "other words", True), (None, "page not found", True), (None, "other words", False)):
         done = fakedaemon.shoal(server, *command.split(), data="")
         assert done.returncode != 0
-        assert (server.message not in done.stderr) == explained, done.stderr
+        assert ("does not know this request" in done.stderr) == explained, done.stderr

@@ -245,11 +245,6 @@ TIERS = {"quick": QUICK_PARTS, "slow": SLOW_PARTS,
 TIMED_PARTS = ("unit:fuzz", "uptime:soak")  # For these, --minutes is a duration instead of the run's time limit.
 # These search or measure, so an earlier pass says nothing about the next run.
 UNRECORDED_PARTS = (*TIMED_PARTS, "meta:coverage", "meta:mutants")
-OLD_NAMES = {
-    "gcc": ("unit",), "asan": ("unit:asan",), "fuzz": ("unit:fuzz",), "rules": ("source",), "lint": ("source:lint",),
-    "tidy": ("source", "source:lint"), "clang": ("source:clang",), "memory": ("host:asan", "cluster:asan"),
-    "races": ("chaos:tsan",), "sweep": ("faults:all",), "year": ("uptime",), "soak": ("uptime:soak",),
-    "systems": ("vm:systems",), "flaws": ("meta:flaws",), "coverage": ("meta:coverage",), "mutants": ("meta:mutants",)}
 # The groups of `deploy/deps --for` that a variant needs, or else its part. `slow` is left out in the quick tier.
 PACKAGE_GROUPS = {
     **dict.fromkeys(("deploy", "host", "cluster", "chaos", "uptime", "meta"), ("daemon", "slow")),

@@ -16,7 +16,7 @@ from .results import FAILED, SKIPPED, Case
 
 # The essential files of each subject, by a part of their names. A new file with such a name is included.
 ESSENTIAL = {
-    "upgrades": ("upgrade", "release_containers"),
+    "upgrades": ("upgrade", "release_containers", "stored_data"),
     "failover": ("test_failover", "lost_machine", "slot_lost_state"),
     "standby copies": ("standby", "last_copy", "old_copies", "shared_volumes", "data_safety"),
     "moves": ("test_move",),

@@ -302,6 +302,7 @@ static void describe(struct node_description *d, const char *id)
 	d->platform.architecture = xstrdup("x86_64");
 	d->resources.nano_cpus = SVC_CPUS * NS_PER_SEC;
 	d->resources.memory = 1LL << 33;
+	d->feature_level = FEATURE_LEVEL_MIN;
 }
 
 static void join(struct agent *a, struct sim_node *leader)

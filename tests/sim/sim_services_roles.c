@@ -69,8 +69,7 @@ static void make_known(struct services *v, struct manager_life *leader, struct s
 	struct node *node = object_new(KIND_NODE, n->name, 0);
 
 	node->spec.role = ROLE_MANAGER;
-	if (v->deployments)
-		node->description.feature_level = FEATURE_LEVEL;
+	node->description.feature_level = v->deployments ? FEATURE_LEVEL : FEATURE_LEVEL_MIN;
 	node->spec.availability = AVAILABILITY_DRAIN; /* it has no agent to run tasks */
 	node->manager = xcalloc(1, sizeof *node->manager);
 	node->manager->raft_id = n->raft_id;

@@ -12,8 +12,9 @@ MESSAGE = r"(?:err_text\([^()]*\)|(?:str_or_empty\()?[\w.>-]+[.>](?:msg|message|
 COMPARISON = re.compile(r"\b(strstr|strcasestr|strn?cmp|str_same|str_has_prefix|str_has_suffix)"
                         rf'\(\s*{MESSAGE},\s*(?:""|[A-Z][A-Z_]+\b)')
 ALLOWED = {
-    "model/swarm/status_codes.c": "it reads the messages of releases that store no codes",
-    "cli/refusal.c": "it reads the messages of dockerd and of those releases",
+    "model/swarm/object_migrate.c": "it reads the messages of releases that store no codes",
+    "model/swarm/status_codes.c": "it reads the failed task from an update's message",
+    "cli/refusal.c": "it reads the messages of dockerd and of the previous release",
     "node/leader/commit_build.c": "BuildKit's protocol marks a cancelled step by its message",
     "cli/migrate/daemon.c": "it only quotes a part of a message",
     "cli/service/port_forward.c": "a stream's error frame holds only text",

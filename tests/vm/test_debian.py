@@ -8,7 +8,6 @@ nor a reboot always, on this machine's own release. The tarball's install.sh is 
 import os
 import shutil
 
-import old_package
 import pytest
 
 import vmdisk
@@ -23,9 +22,7 @@ UPGRADE, *END = vmlib.checks("check_package")
 SHORT = [*FIRST[: FIRST.index("check_debian:a_published_port") + 1], UPGRADE, *END]
 STORY = [*FIRST, UPGRADE, REBOOT, *vmlib.checks("check_debian_again"), *END] if ASKED else SHORT
 TARBALL = vmlib.checks("check_tarball")
-# The old package needs the libraries of the release that it was built on.
-HAS_OLD = old_package.is_available() and ASKED in (None, vmimage.codename())
-STORY += TARBALL if HAS_OLD else TARBALL[: TARBALL.index("check_tarball:the_removal") + 1]
+STORY += TARBALL
 CHECKS = [line for line in STORY if line != REBOOT]
 SHUTDOWN_S = 4, 45  # a container takes its whole stop time-out of 4 s; systemd's patience ends after 90
 WHY_NOT = vmlib.missing(vmdisk.recipe(ASKED or vmimage.codename()))
@@ -36,9 +33,6 @@ class Machine(vmdisk.Machine):
     def add(self, into):
         super().add(into)
         shutil.copy(vmrelease.tarball(), into / "shoal.tar.gz")
-        if HAS_OLD:
-            (self.work / "old").mkdir()
-            shutil.copy(old_package.build("0.2.0", self.work / "old"), into / "old.deb")
 
 
 @pytest.fixture(scope="module")

@@ -25,7 +25,7 @@ function dropAttempts(ms = ATTEMPT_MS) {
 /** @returns {Promise<string[]>} The issuers. */
 export const providers = () => get("/oidc/login/providers")
   .then(list => list.map((/** @type {{Issuer: string}} */ provider) => provider.Issuer),
-    error => [401, 403, 404].includes(error.status) ? [] : Promise.reject(error)); // an earlier release lacks the route
+    error => [401, 403, 404].includes(error.status) ? [] : Promise.reject(error));
 
 /**
  * Leaves the page for the provider's.

@@ -1,15 +1,14 @@
 /** The quotas of stacks, with their usage. */
-import { ApiError, get } from "../api/client.js";
+import { get } from "../api/client.js";
 import { h } from "../lib/dom.js";
 import { bytes } from "../lib/format.js";
 import { meter, panel, table } from "./widgets.js";
 
 /**
- * Reads all quotas, or that of one stack. An older daemon has none.
+ * Reads all quotas, or that of one stack.
  * @param {string} [stack] @returns {Promise<Quota[]>}
  */
-export const readQuotas = stack => get(stack ? `/quotas?stack=${encodeURIComponent(stack)}` : "/quotas")
-  .catch(error => error instanceof ApiError && error.status === 404 ? [] : Promise.reject(error));
+export const readQuotas = stack => get(stack ? `/quotas?stack=${encodeURIComponent(stack)}` : "/quotas");
 
 /** @param {keyof QuotaAmount} field @param {(n: number) => string} format @returns {(q: Quota) => import("../lib/dom.js").Content} */
 const usage = (field, format) => ({ Spec, Requested, Used }) => {

@@ -49,9 +49,9 @@ async function check(readData, changed) {
   redraw();
   try {
     const response = await request("POST", `/backup/check?heartbeat=1&readData=${Number(readData)}`, { signal: canceller.signal });
-    /** @type {{error?: string} | undefined} An older manager sends no heartbeats, and no body either. */
-    let result = response.status === 204 ? {} : undefined;
-    if (!result) await readLines(response, line => { result = line; }).catch(() => {});
+    /** @type {{error?: string} | undefined} */
+    let result;
+    await readLines(response, line => { result = line; }).catch(() => {});
     if (!result || result.error) throw new Error(result?.error ?? "the connection has ended; try again");
     ownCheck = { tone: "good", text: `The repository's ${readData ? "structure and data are" : "structure is"} intact.` };
   } catch (error) {

@@ -195,8 +195,7 @@ static bool registration_wait_keys(const struct registrations *all, struct regis
 }
 
 /* Returns true if the wait is over. The result is in w->err. */
-static bool registration_wait_is_over(const struct registrations *all, struct registration_wait *w,
-				      bool too_early)
+static bool registration_wait_is_over(const struct registrations *all, struct registration_wait *w)
 {
 	bool late = uv_now(all->nets->loop) >= w->until_ms;
 	const struct registration_claim *open = all->claims;
@@ -210,12 +209,7 @@ static bool registration_wait_is_over(const struct registrations *all, struct re
 		return true;
 	if (!open)
 		return registration_wait_keys(all, w, late);
-	if (too_early || all->session == REGISTRATION_SESSION_TOO_OLD)
-		(void)err_set(&w->err, -ENOENT,
-			      "network %s not found on this host: standalone containers can attach "
-			      "to swarm networks once all managers are upgraded",
-			      open->request.network);
-	else if (!all->send)
+	if (!all->send)
 		(void)err_set(&w->err, -EAGAIN,
 			      "Could not attach to network %s: it belongs to a swarm, and this "
 			      "node is not in one, or is locked. Join or unlock the swarm, or "
@@ -244,10 +238,10 @@ static void registration_wait_end(struct registrations *all, struct registration
 	free(w);
 }
 
-static void registration_waits_check(struct registrations *all, bool too_early)
+static void registration_waits_check(struct registrations *all)
 {
 	for (struct registration_wait **at = &all->waits, *w; (w = *at);) {
-		if (!registration_wait_is_over(all, w, too_early)) {
+		if (!registration_wait_is_over(all, w)) {
 			at = &w->next;
 			continue;
 		}
@@ -270,13 +264,13 @@ static void registrations_fire(uv_timer_t *timer)
 		all->send(all->arg, &requests);
 		free(requests.all.v);
 	}
-	registration_waits_check(all, false);
+	registration_waits_check(all);
 }
 
 void registrations_await(struct networks *nets, engine_done done, void *arg)
 {
 	(void)registration_wait_new(nets->registrations, LIMIT_REGISTRATION_RETURN_MS, done, arg);
-	registration_waits_check(nets->registrations, false);
+	registration_waits_check(nets->registrations);
 }
 
 /* Requesting */
@@ -344,7 +338,7 @@ bool registrations_take(struct networks *nets, struct container *c, engine_done 
 	}
 	if (!w)
 		return true;
-	registration_waits_check(nets->registrations, false);
+	registration_waits_check(nets->registrations);
 	return false;
 }
 
@@ -400,7 +394,7 @@ void engine_registrations_update(struct engine *engine, const struct registratio
 	    list->sequence > all->acknowledged) /* the manager skipped our later requests */
 		registrations_within(all, 0);
 	all->acknowledged = list->sequence;
-	registration_waits_check(all, list->too_early && !behind);
+	registration_waits_check(all);
 }
 
 /*
@@ -415,7 +409,7 @@ void engine_registrations_session(struct engine *engine, enum registration_sessi
 	all->session = all->send ? state : REGISTRATION_SESSION_NONE;
 	if (opens && (all->claims || all->differs))
 		registrations_changed(all);
-	registration_waits_check(all, false);
+	registration_waits_check(all);
 }
 
 void engine_registrations_attach(struct engine *engine, engine_registrations_request *send,

@@ -43,14 +43,11 @@ static bool task_is_routed(const struct session_peer *p)
 
 static size_t task_route_count(const struct session_peer *p)
 {
-	return p->routed ? MIN_OF(MAX_OF(p->routes.n, (size_t)1), (size_t)LIMIT_SERVICE_ROUTES) : 0;
+	return p->routed ? MIN_OF(p->routes.n, (size_t)LIMIT_SERVICE_ROUTES) : 0;
 }
 
-/* An older manager sends only the port of the first route. */
 static struct path_user task_route(const struct session_peer *p, size_t i)
 {
-	if (!p->routes.n)
-		return (struct path_user){p, "", p->route_port};
 	return (struct path_user){p, str_or_empty(p->routes.v[i].route), p->routes.v[i].port};
 }
 

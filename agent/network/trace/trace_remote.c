@@ -41,9 +41,7 @@ static void side_request(struct path *p, struct path_end *end)
 	strs_done(&n.tasks);
 	if (rc < 0) {
 		side_missed(end, rc == -ENOENT ? "the client is not in the managers' table"
-				 : rc == -ENOTSUP
-					 ? "this node's manager is too old to forward the request"
-					 : "this node has no session with a manager");
+					       : "this node has no session with a manager");
 		return;
 	}
 	end->request_number = n.number;
@@ -103,10 +101,6 @@ static void side_take(struct path_end *end, const struct trace_note *n)
 			.advice = printable_copy(hop->advice),
 			.unchecked = hop->unchecked};
 	}
-	if (!n->flags_unchecked)
-		trace_finding_add(&end->side, "node", TRACE_UNCHECKED,
-				  "its routes, its interfaces' settings and its firewall outside "
-				  "the hooks input and forward, because it runs an older release");
 }
 
 static struct path_end *end_awaiting(const struct trace *t, const struct trace_note *n)

@@ -122,7 +122,7 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 	 * silent stream must not keep its connection for long if its client has vanished.
 	 */
 	(void)buf_adds(b, "backend ui from internal\n retries 0\n timeout server 15m\n");
-	/* An older manager sends no such header, and neither does a node that is out of relays. */
+	/* A node that is out of relays sends no such header. */
 	(void)buf_adds(b, " http-response set-header cache-control no-store"
 			  " unless { res.hdr(cache-control) -m found }\n");
 	if (l->ui_socket)

@@ -20,5 +20,5 @@
 #define LIMIT_TUNNEL_JOIN_ROUNDS 5  /* that fail before the result counts */
 #define LIMIT_TUNNEL_JOIN_MS 30000u /* that a join waits for it, with one round after the other */
 
-/* Reported by a node that cannot read its uplink's MTU. 0 marks a node of an earlier release. */
+/* Reported by a node that cannot read its uplink's MTU. */
 #define UPLINK_MTU_UNKNOWN 65535u

@@ -19,7 +19,6 @@
 #define LIMIT_CALLS 16                  /* nodes that a recovered swarm's leader contacts at once */
 #define LIMIT_BACKUP_PIECE (256u << 10) /* bytes of a backup in one encrypted record */
 #define LIMIT_BACKUP_HEAD (16u << 10)   /* bytes of a backup's header */
-#define LIMIT_REMOVED_IN_ONE 500 /* removed nodes kept in the cluster object, for old managers */
 
 #define LIMIT_WATCH_CHANGES 16384     /* changes kept for watchers; must exceed LIMIT_BATCH */
 #define LIMIT_WATCH_BYTES (16u << 20) /* bytes of the objects in those changes */

@@ -346,7 +346,6 @@ static void allocator_node_event(struct controller *controller, const struct sto
 
 	alloc_registration_node_event(controller, s, old, cur);
 	alloc_network_node_event(c, old, cur);
-	alloc_ingress_node_event(c, old, cur);
 }
 
 static const struct controller_class allocator_class = {

@@ -189,8 +189,6 @@ void alloc_ingress_task_step(struct controller_allocator *c, struct controller_s
 			     const struct task *t);
 void alloc_ingress_cluster_event(struct controller *controller, const struct store *s,
 				 const struct cluster *old, const struct cluster *cur);
-void alloc_ingress_node_event(struct controller_allocator *c, const struct node *old,
-			      const struct node *cur);
 void alloc_ingress_network_event(struct controller_allocator *c, const struct store *s,
 				 const struct network *old, const struct network *cur);
 void alloc_ingress_service_event(struct controller_allocator *c, const struct store *s,

@@ -13,7 +13,6 @@
  */
 #include <string.h>
 
-#include "base/limits/swarm/raft.h"
 #include "manager/controller/allocator/allocator.h"
 #include "manager/rules/ingress.h"
 
@@ -51,23 +50,6 @@ static void users_mark(struct controller_allocator *c, const struct store *s)
 
 /* ---- Creating the network ---- */
 
-static bool managers_know_ingress(const struct store *s)
-{
-	const struct node *n;
-	struct store_search w;
-	bool any = false;
-
-	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
-	while ((n = store_search_next(&w))) {
-		if (n->spec.role != ROLE_MANAGER)
-			continue;
-		if (n->description.feature_level < FEATURE_INGRESS)
-			return false;
-		any = true;
-	}
-	return any;
-}
-
 static const char *ingress_name_choose(const struct store *s, const char *id)
 {
 	if (!store_named(s, KIND_NETWORK, INGRESS_NAME))
@@ -99,17 +81,13 @@ void alloc_ingress_create_step(struct controller_allocator *c, struct controller
 	if (c->ingress_new)
 		users_mark(c, step->store);
 	c->ingress_new = false;
-	/* With a long list of removed nodes, the cluster object may not fit into a Raft entry. */
-	c->ingress_due = c->ingress_due && old && !old->ingress_created &&
-			 old->blocked.n <= LIMIT_REMOVED_IN_ONE &&
-			 managers_know_ingress(step->store);
+	c->ingress_due = c->ingress_due && old && !old->ingress_created;
 	if (!c->ingress_due || !changes_fit(step->out))
 		return;
 	if (!store_ingress(step->store))
 		ingress_create(c, step);
 	cluster = object_clone(&old->o);
 	cluster->ingress_created = true;
-	cluster->feature_level = MAX_OF(cluster->feature_level, FEATURE_INGRESS);
 	changes_update(step->out, &old->o, &cluster->o, step->now_ns);
 }
 
@@ -117,13 +95,6 @@ void alloc_ingress_cluster_event(struct controller *controller, const struct sto
 				 const struct cluster *old, const struct cluster *cur)
 {
 	container_of(controller, struct controller_allocator, controller)->ingress_due = true;
-}
-
-void alloc_ingress_node_event(struct controller_allocator *c, const struct node *old,
-			      const struct node *cur)
-{
-	c->ingress_due |=
-		(old && old->spec.role == ROLE_MANAGER) || (cur && cur->spec.role == ROLE_MANAGER);
 }
 
 /* ---- Subnets ---- */

@@ -5,8 +5,6 @@
 
 #include "manager/store/store.h"
 
-/* The feature's name in the error about an outdated manager. */
-#define WEBHOOK_FEATURE "a webhook"
 #define WEBHOOK_MISSING "the swarm has no webhook; set one with `shoal webhook set`"
 
 /* Returns the webhook, or NULL. */

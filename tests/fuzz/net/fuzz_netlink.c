@@ -11,7 +11,7 @@
  * Covers: net/kernel/capacity.c:*_take net/kernel/monitor.c:*notice* net/bridge/conntrack.c:flow_*
  * Covers: net/bridge/sockets.c:listener_* net/overlay/esp.c:*_take,*_parse
  * Covers: net/overlay/neigh_flush.c net/overlay/wireguard.c:*_take net/overlay/peers.c:read_*
- * Covers: net/policy/table.c:*_note net/balance/chain_upgrade.c net/firewall/watch.c:take,is_*
+ * Covers: net/policy/table.c:*_note net/firewall/watch.c:take,is_*
  * Covers: net/firewall/listing.c net/firewall/verdict.c net/firewall/exemptions.c
  * Covers: net/firewall/iptables_rules.c
  */
@@ -19,7 +19,6 @@
 #include <sched.h>
 
 #include "fuzz/input.h"
-#include "net/balance/chain_upgrade.h"
 #include "net/bridge/conntrack.h"
 #include "net/bridge/sockets.h"
 #include "net/firewall/exemptions.h"
@@ -198,7 +197,6 @@ static void tables_try(struct fuzz_input in)
 	auto_close int netns = open(NO_NETNS, O_RDONLY | O_CLOEXEC);
 
 	response = in;
-	(void)fuzz_accepted(chain_upgrade_host(&host, &e), &e);
 	(void)fuzz_accepted(net_policy_table_exists(netns, &e), &e);
 	(void)net_policy_counters_read(NO_NETNS, (const char *[]){"in", NULL}, &(uint64_t){0});
 	response_due = true;

@@ -14,11 +14,11 @@
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma) */
 static const char *const setup[] = {
 	"admin POST /swarm/init {\"ListenAddr\":\"0.0.0.0:2377\"}",
-	"w1 join {\"token\":\"worker\",\"csr\":\"own\",\"hostname\":\"w1\",\"feature_level\":7}",
-	"w1 open {\"description\":{\"hostname\":\"w1\",\"feature_level\":7,\"platform\":{"
+	"w1 join {\"token\":\"worker\",\"csr\":\"own\",\"hostname\":\"w1\",\"feature_level\":9}",
+	"w1 open {\"description\":{\"hostname\":\"w1\",\"feature_level\":9,\"platform\":{"
 	"\"os\":\"linux\",\"architecture\":\"x86_64\"}}}",
-	"w2 join {\"token\":\"worker\",\"csr\":\"own\",\"hostname\":\"w2\",\"feature_level\":7}",
-	"w2 open {\"description\":{\"hostname\":\"w2\",\"feature_level\":7,\"platform\":{"
+	"w2 join {\"token\":\"worker\",\"csr\":\"own\",\"hostname\":\"w2\",\"feature_level\":9}",
+	"w2 open {\"description\":{\"hostname\":\"w2\",\"feature_level\":9,\"platform\":{"
 	"\"os\":\"linux\",\"architecture\":\"x86_64\"}}}",
 	"admin POST /networks/create {\"Name\":\"app_net\",\"Driver\":\"overlay\","
 	"\"Attachable\":true}",

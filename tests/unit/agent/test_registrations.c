@@ -106,22 +106,11 @@ static void a_start_gives_up_on_silent_managers(void **state)
 	node_free(e);
 }
 
-static void older_managers_are_not_waited_for(void **state)
-{
-	struct engine *e = node_new("old", REGISTRATION_SESSION_TOO_OLD);
-	struct answer a;
-
-	assert_int_equal(rig_prepare(e, e->containers[0], &a), -ENOENT);
-	assert_non_null(strstr(a.err.msg, "upgraded"));
-	node_free(e);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(what_the_managers_lose_is_asked_for_again),
 		TEST(a_start_gives_up_on_silent_managers),
-		TEST(older_managers_are_not_waited_for),
 	};
 	int rc;
 

@@ -164,7 +164,6 @@ static int variables_try(size_t n, const char *text)
 	for (size_t i = 0; i < n; i++)
 		buf_addf(&label, "V%03zu=k,", i);
 	strmap_set(&tpl->spec.container->labels, SECRET_ENV_LABEL, buf_text(&label));
-	assert_int_equal(task_spec_feature_level(&tpl->spec), FEATURE_SECRET_ENV);
 	put(v, KEY, text, true);
 	put(v, PAGE, "", false);
 	rc = task_files_make(&task, tpl, &node, v, &f, &e);

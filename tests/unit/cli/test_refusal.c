@@ -1,5 +1,5 @@
 /*
- * Tests of cli/refusal.h: a response's code decides, and without one the released message does.
+ * Tests of cli/refusal.h: a response's code decides, and without one the dockers message does.
  */
 #include "unit/test.h"
 
@@ -25,20 +25,19 @@ static void respond(int status, const char *code, const char *message)
 	http_answer_done(&a);
 }
 
-static void a_refusal_is_known_by_its_code_or_its_released_message(void **state)
+static void a_refusal_is_known_by_its_code_or_dockers_message(void **state)
 {
 	static const struct {
 		enum refusal refusal;
 		int status;
-		const char *code, *released;
+		const char *code, *dockers;
 	} cases[] = {
 		{REFUSAL_NO_ROUTE, 404, "no-route", "page not found"},
 		{REFUSAL_OUTDATED, 409, "outdated", "rpc error: desc = update out of sequence"},
 		{REFUSAL_NOT_MANAGER, 503, "not-manager", "This node is not a swarm manager."},
-		{REFUSAL_UNAUTHENTICATED, 401, "unauthenticated", "authentication required: send"},
-		{REFUSAL_COMPOSE_READER, 500, "compose-reader", "cannot read the Compose files: x"},
-		{REFUSAL_LOGS_UNSURE, 404, "logs-unsure",
-		 "task x not found; a node that is not available may have its logs"},
+		{REFUSAL_UNAUTHENTICATED, 401, "unauthenticated", NULL},
+		{REFUSAL_COMPOSE_READER, 500, "compose-reader", NULL},
+		{REFUSAL_LOGS_UNSURE, 404, "logs-unsure", NULL},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -47,11 +46,13 @@ static void a_refusal_is_known_by_its_code_or_its_released_message(void **state)
 			assert_int_equal(refusal_is(&client, &error, cases[k].refusal), k == i);
 		respond(cases[i].status, NULL, "other words");
 		assert_false(refusal_is(&client, &error, cases[i].refusal));
-		respond(cases[i].status, "another-code", cases[i].released);
+		if (!cases[i].dockers)
+			continue;
+		respond(cases[i].status, "another-code", cases[i].dockers);
 		assert_false(refusal_is(&client, &error, cases[i].refusal));
-		respond(cases[i].status, NULL, cases[i].released);
+		respond(cases[i].status, NULL, cases[i].dockers);
 		assert_true(refusal_is(&client, &error, cases[i].refusal));
-		assert_string_equal(refusal_message(&error), cases[i].released);
+		assert_string_equal(refusal_message(&error), cases[i].dockers);
 	}
 }
 
@@ -74,7 +75,7 @@ static void a_missing_socket_is_no_refusal(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(a_refusal_is_known_by_its_code_or_its_released_message),
+		TEST(a_refusal_is_known_by_its_code_or_dockers_message),
 		TEST(a_missing_route_needs_the_status_404),
 		TEST(a_missing_socket_is_no_refusal),
 	};

@@ -151,16 +151,6 @@ static size_t missing_count(const struct shipped_copies *c)
 	return missing.n;
 }
 
-static void managers_and_nodes_of_earlier_releases_get_no_such_service(void **state)
-{
-	const struct service *web = web_deploy(1, 1);
-	struct feature_use use = {0};
-
-	feature_use_add_service(&use, &web->spec);
-	assert_int_equal(use.level, FEATURE_SHIPPED_FILES);
-	assert_int_equal(task_spec_feature_level(&web->spec.task), FEATURE_SHIPPED_FILES);
-}
-
 static void a_swarm_without_shipped_files_has_no_timer(void **state)
 {
 	struct shipped_copies *c = shipped_copies_start(NULL, NULL, count_change, NULL);
@@ -249,7 +239,6 @@ static void earlier_versions_get_the_remaining_places_of_a_backup(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		CASE(managers_and_nodes_of_earlier_releases_get_no_such_service),
 		CASE(a_swarm_without_shipped_files_has_no_timer),
 		CASE(a_template_that_is_gone_causes_no_download),
 		CASE(a_second_failure_reports_a_limited_number_of_sources),

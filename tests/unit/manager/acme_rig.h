@@ -342,7 +342,7 @@ static inline int rig_start(void **state)
 	rig = (struct rig){.store = store_new(), .now = 1800000000 * NS_PER_SEC};
 	store_watch_add(rig.store, &watch);
 	c->spec.name = xstrdup("default");
-	n->description.feature_level = FEATURE_PROXY;
+	n->description.feature_level = FEATURE_LEVEL_MIN;
 	n->description.proxy = xcalloc(1, sizeof *n->description.proxy);
 	n->status.addr = xstrdup(NODE_ADDRESS);
 	p->spec.enabled = true;

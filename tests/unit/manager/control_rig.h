@@ -116,3 +116,12 @@ static inline int update(struct store *s, const char *id, uint64_t version, cons
 	table_free(&service_spec_table, r.service);
 	return rc;
 }
+
+/* Returns the object of a node that asks to join. */
+static inline struct node *joining_node(const char *id)
+{
+	struct node *n = object_new(KIND_NODE, id, 1);
+
+	n->description.feature_level = FEATURE_LEVEL_MIN;
+	return n;
+}

@@ -45,7 +45,6 @@ static struct agent {
 	size_t table_bytes;
 	unsigned key_frames, usage_requests;
 	void (*usage)(struct agent *a, struct frame *f); /* gets each request, if set */
-	bool patient;                                    /* see struct session_open */
 	unsigned taken, failed;                          /* responses to its statuses */
 	unsigned assign_frames, tasks, gone_networks;    /* what its assignments have held */
 	unsigned welcomes;                               /* updated welcome messages */
@@ -199,8 +198,6 @@ static inline void agent_describe(struct agent *a, uint16_t type)
 	struct session_known known[TABLES];
 	struct session_open open = {.description = n->description,
 				    .known.v = known,
-				    .seeks = true,
-				    .patient = a->patient,
 				    .version_stored = a->version_stored,
 				    .assigned_version = a->assigned_version};
 
@@ -444,7 +441,7 @@ static inline void rig_start(unsigned nodes)
 		struct node *n = make(KIND_NODE, NODE(i));
 
 		n->data_addr = xasprintf("10.0.%u.%u", i / 250, i % 250 + 1);
-		n->description.feature_level = FEATURE_NETWORKING;
+		n->description.feature_level = FEATURE_LEVEL_MIN;
 		n->status.state = NODE_READY;
 		n->number = i + 1;
 	}

@@ -61,12 +61,8 @@ static inline void proxy_rig_start(unsigned routes)
 	p = make(KIND_PROXY, PROXY_ID);
 	p->spec = (struct proxy_settings){.enabled = true, .http_port = 80, .https_port = 443};
 	strs_add(&p->spec.constraints, "node.labels.edge==yes");
-	for (unsigned i = 0; i < PROXY_NODES; i++) {
-		struct node *n = NODE_EDIT(i);
-
-		strmap_set(&n->spec.labels, "edge", i == 1 ? "no" : "yes");
-		n->description.feature_level = FEATURE_PROXY - (i == 2);
-	}
+	for (unsigned i = 0; i < PROXY_NODES; i++)
+		strmap_set(&NODE_EDIT(i)->spec.labels, "edge", i == 0 ? "yes" : "no");
 	for (unsigned i = 0; i < routes; i++)
 		route_make(i);
 	commit();

@@ -141,20 +141,6 @@ static void zones_are_validated(void **state)
 	assert_string_equal(store_proxy(store)->spec.acme.dns.v[0], "a.com=dns");
 }
 
-static void a_zone_needs_managers_of_this_release(void **state)
-{
-	struct cluster *cluster = object_clone(&store_cluster(store)->o);
-	struct node *n = object_new(KIND_NODE, "old", 1);
-
-	cluster->feature_level = n->description.feature_level = FEATURE_DNS_CHALLENGE - 1;
-	n->spec.role = ROLE_MANAGER;
-	put(&store_cluster(store)->o, &cluster->o);
-	put(NULL, &n->o);
-	assert_done(zones_set(""));
-	assert_fails(zones_set("'a.com=dns'"), -EINVAL, "--acme-dns");
-	assert_fails(settings_set(RECORDS), -EINVAL, "--dns-records");
-}
-
 static void the_secret_can_be_rotated_but_not_removed(void **state)
 {
 	assert_done(zones_set("'a.com=dns'"));
@@ -276,7 +262,6 @@ int main(void)
 		TEST(the_algorithm_may_be_written_as_a_domain_name),
 		TEST(invalid_credentials_are_refused_without_quoting_them),
 		RIG_TEST(zones_are_validated),
-		RIG_TEST(a_zone_needs_managers_of_this_release),
 		RIG_TEST(the_secret_can_be_rotated_but_not_removed),
 		RIG_TEST(a_scoped_token_cannot_reach_the_secret),
 		RIG_TEST(a_secret_that_a_service_has_is_refused),

@@ -18,39 +18,10 @@ static int autolock(struct store *s, bool on, bool rotate, uint8_t *key)
 	return ask(s, &r, NULL);
 }
 
-static void manager_upgrade(struct store *s)
-{
-	const struct node *old = store_node(s, "self");
-	struct node *n = object_clone(&old->o);
-	struct store_result result;
-	struct changes changes;
-
-	n->description.feature_level = FEATURE_KEY_ROTATION;
-	changes_init(&changes);
-	changes_update(&changes, &old->o, &n->o, 1);
-	store_apply_changes(s, &changes, &result);
-	changes_done(&changes);
-}
-
-static void autolock_needs_managers_that_support_it(void **state)
-{
-	struct store *s = with_cluster();
-
-	assert_int_equal(autolock(s, true, false, first), -EINVAL);
-	assert_non_null(strstr(last.msg, "autolock requires a newer version"));
-	assert_ok(autolock(s, false, false, NULL), &last);
-	assert_true(store_cluster(s)->feature_level < FEATURE_KEY_ROTATION);
-	manager_upgrade(s);
-	assert_ok(autolock(s, true, false, first), &last);
-	assert_int_equal(store_cluster(s)->feature_level, FEATURE_KEY_ROTATION);
-	store_free(s);
-}
-
 static void the_key_changes_only_on_request(void **state)
 {
 	struct store *s = with_cluster();
 
-	manager_upgrade(s);
 	assert_int_equal(autolock(s, false, true, first), -EINVAL);
 	assert_int_equal(autolock(s, true, false, NULL), -EINVAL);
 	assert_ok(autolock(s, true, false, first), &last);
@@ -66,7 +37,6 @@ static void the_key_changes_only_on_request(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(autolock_needs_managers_that_support_it),
 		TEST(the_key_changes_only_on_request),
 	};
 

@@ -553,13 +553,6 @@ static void only_a_request_by_a_user_resumes_a_paused_update(void **state)
 	assert_false(web_is_paused() || follow_last(followed())->unchanged);
 }
 
-static void an_input_needs_its_feature_level(void **state)
-{
-	level_set(FEATURE_COMMIT_INPUTS - 1);
-	(void)add("web", "");
-	assert_int_equal(commit(), -EINVAL);
-}
-
 #define COMMIT_TEST(f) cmocka_unit_test_setup_teardown(f, setup_followed, teardown)
 
 int main(void)
@@ -588,7 +581,6 @@ int main(void)
 		COMMIT_TEST(a_new_service_gets_the_digest_of_the_migration_with_its_tag),
 		COMMIT_TEST(a_rollback_warns_of_the_earlier_value_of_a_secret),
 		COMMIT_TEST(a_rollback_restores_a_changed_secret_variable_only_on_request),
-		COMMIT_TEST(an_input_needs_its_feature_level),
 	};
 
 	return RUN_TESTS(tests);

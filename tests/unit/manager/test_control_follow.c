@@ -141,13 +141,6 @@ static void the_batch_of_a_commit_pins_its_build(void **state)
 	assert_string_equal(template_of("shop_web")->images.all.v->id, BUILD_B);
 }
 
-static void following_needs_its_feature_level(void **state)
-{
-	level_set(FEATURE_FOLLOW - 1);
-	assert_int_equal(follow("ci", SPEC()), -EINVAL);
-	assert_non_null(strstr(last.msg, FOLLOW_FEATURE));
-}
-
 static void a_scoped_token_is_confined_to_its_stacks(void **state)
 {
 	const struct stack_follow other = {.spec = SPEC()};
@@ -231,7 +224,6 @@ int main(void)
 		STACK_TEST(the_number_of_followed_stacks_is_limited),
 		STACK_TEST(a_scoped_token_has_a_share_of_the_followed_stacks),
 		STACK_TEST(the_batch_of_a_commit_pins_its_build),
-		STACK_TEST(following_needs_its_feature_level),
 		STACK_TEST(a_scoped_token_is_confined_to_its_stacks),
 		STACK_TEST(a_commit_is_refused_after_any_change_of_the_follow_object),
 		STACK_TEST(unchanged_commits_displace_outcomes_but_no_version),

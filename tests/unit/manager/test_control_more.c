@@ -41,8 +41,7 @@ static int certify(struct store *s, const char *id, uint64_t fresh, uint64_t hel
 
 static void node_add(struct store *s, const char *id)
 {
-	struct control_request r = {.op = CONTROL_NODE_JOIN,
-				    .new_node = object_new(KIND_NODE, id, 1)};
+	struct control_request r = {.op = CONTROL_NODE_JOIN, .new_node = joining_node(id)};
 
 	assert_int_equal(ask(s, &r, NULL), 0);
 	object_free(&r.new_node->o);
@@ -271,7 +270,7 @@ static void services_keep_their_secrets(void **state)
 }
 static int join_as(struct store *s, const char *id, enum node_role role)
 {
-	struct node *n = object_new(KIND_NODE, id, 1);
+	struct node *n = joining_node(id);
 	struct control_request r = {.op = CONTROL_NODE_JOIN, .new_node = n};
 	int rc;
 
@@ -370,89 +369,13 @@ static void the_subnet_of_a_removed_network_is_free(void **state)
 	store_free(s);
 }
 
-static void ipv6_waits_until_all_managers_know_it(void **state)
-{
-	struct network_spec net = {.name = (char *)"six", .enable_ipv6 = true};
-	struct node_description upgraded = {.feature_level = FEATURE_NETWORKING};
-	struct control_request create = {.op = CONTROL_NETWORK_CREATE, .network = &net};
-	struct control_request seen = {
-		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &upgraded};
-	struct store *s = with_cluster();
-
-	node_add(s, OTHER); /* an old worker does not block it */
-	assert_int_equal(ask(s, &create, NULL), -EINVAL);
-	assert_non_null(strstr(last.msg, "upgrade all managers"));
-	assert_int_equal(ask(s, &seen, NULL), 0);
-	assert_int_equal(ask(s, &create, NULL), 0);
-	assert_int_equal(node_ask(s, OTHER, ROLE_MANAGER), -EINVAL);
-	store_free(s);
-}
-
-static void newer_options_wait_until_all_managers_know_them(void **state)
-{
-	static const char spec[] =
-		"{\"Name\":\"db\",\"Labels\":{\"shoal.placement.sticky\":\"true\"},"
-		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\","
-		"\"Env\":[\"A={{if .Task.Slot}}a{{end}}\"]}},\"Mode\":{\"Replicated\":{}}}";
-	static const char port[] =
-		"{\"Name\":\"port\",\"Labels\":{\"shoal.publish.on\":\"127.0.0.1:80\"},"
-		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},\"Mode\":{\"Replicated\":{}"
-		"}}";
-	static const char image[] =
-		"{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\",\"Mounts\":"
-		"[{\"Type\":\"image\",\"Source\":\"b\",\"Target\":\"/"
-		"b\"}]}},\"Mode\":{\"Replicated\":{}}}";
-	struct node_description upgraded = {.feature_level = FEATURE_TASK_OPTIONS};
-	struct control_request seen = {
-		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &upgraded};
-	struct store *s = with_cluster();
-	auto_free char *id = NULL;
-
-	assert_int_equal(create(s, spec, &id), -EINVAL);
-	assert_non_null(strstr(last.msg, "{{if}} in a template requires a newer version"));
-	assert_int_equal(create(s, image, &id), -EINVAL);
-	assert_non_null(strstr(last.msg, "a mount of type image requires a newer version"));
-	assert_int_equal(ask(s, &seen, NULL), 0);
-	assert_int_equal(create(s, port, &id), -EINVAL);
-	assert_non_null(strstr(last.msg, "shoal.publish.on requires a newer version"));
-	assert_ok(create(s, spec, &id), &last);
-	assert_int_equal(store_cluster(s)->feature_level, FEATURE_TASK_OPTIONS);
-	store_free(s);
-}
-
-static void port_addresses_warn_about_an_older_worker(void **state)
-{
-	static const char spec[] =
-		"{\"Name\":\"web\",\"Labels\":{\"shoal.publish.on\":\"127.0.0.1:80\"},"
-		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},"
-		"\"Mode\":{\"Replicated\":{}}}";
-	struct node_description d = {.feature_level = FEATURE_PORT_ADDRESSES};
-	struct control_request seen = {
-		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &d};
-	struct store *s = with_cluster();
-	auto_free char *id = NULL;
-
-	assert_int_equal(ask(s, &seen, NULL), 0);
-	node_add(s, OTHER);
-	seen.id = (char *)OTHER;
-	d.hostname = (char *)"w1";
-	d.feature_level--;
-	assert_int_equal(ask(s, &seen, NULL), 0);
-	assert_ok(create(s, spec, &id), &last);
-	assert_non_null(strstr(last_warning, "web stay closed on 1 older node, including w1"));
-	d.feature_level++;
-	assert_int_equal(ask(s, &seen, NULL), 0);
-	assert_ok(update(s, id, store_service(s, id)->o.version.index, spec), &last);
-	assert_string_equal(last_warning, "");
-	store_free(s);
-}
-
 static void a_label_that_all_nodes_apply_is_refused_with_an_older_worker(void **state)
 {
-	static const char spec[] = "{\"Name\":\"db\",\"Labels\":{\"shoal.dns.unready\":\"true\"},"
-				   "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},"
-				   "\"Mode\":{\"Replicated\":{}}}";
-	struct node_description d = {.feature_level = FEATURE_PROBES};
+	static const char spec[] =
+		"{\"Name\":\"db\",\"Labels\":{\"shoal.allow-link-local\":\"false\"},"
+		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},"
+		"\"Mode\":{\"Replicated\":{}}}";
+	struct node_description d = {.feature_level = FEATURE_LEVEL};
 	struct control_request seen = {
 		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &d};
 	struct store *s = with_cluster();
@@ -461,7 +384,7 @@ static void a_label_that_all_nodes_apply_is_refused_with_an_older_worker(void **
 	assert_int_equal(ask(s, &seen, NULL), 0);
 	node_add(s, OTHER);
 	assert_int_equal(create(s, spec, &id), -EINVAL);
-	assert_non_null(strstr(last.msg, "shoal.dns.unready requires a newer version"));
+	assert_non_null(strstr(last.msg, "shoal.allow-link-local=false requires a newer version"));
 	assert_non_null(strstr(last.msg, OTHER));
 	seen.id = (char *)OTHER;
 	assert_int_equal(ask(s, &seen, NULL), 0);
@@ -657,9 +580,6 @@ int main(void)
 		TEST(so_many_managers_and_no_more),
 		TEST(so_many_ports_and_no_more),
 		TEST(the_subnet_of_a_removed_network_is_free),
-		TEST(ipv6_waits_until_all_managers_know_it),
-		TEST(newer_options_wait_until_all_managers_know_them),
-		TEST(port_addresses_warn_about_an_older_worker),
 		TEST(a_label_that_all_nodes_apply_is_refused_with_an_older_worker),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),

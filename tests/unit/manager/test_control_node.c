@@ -134,7 +134,7 @@ static void a_node_that_leaves_is_down_and_its_tasks_are_nobodys(void **state)
 static void nodes_come_go_and_are_kept_out(void **state)
 {
 	struct store *s = with_cluster();
-	struct node *n = object_new(KIND_NODE, "1111111111111111111111111", 1);
+	struct node *n = joining_node("1111111111111111111111111");
 	struct control_request join = {.op = CONTROL_NODE_JOIN, .new_node = n};
 	struct strs lost = {0};
 	struct control_request down = {.op = CONTROL_NODES_LOST};
@@ -157,7 +157,7 @@ static void nodes_come_go_and_are_kept_out(void **state)
 	assert_int_equal(store_node(s, n->o.id)->status.state, NODE_DOWN);
 	assert_ok(ask(s, &remove, NULL), &last);
 	assert_null(store_node(s, n->o.id));
-	assert_non_null(MAP_GET(&store_cluster(s)->blocked, n->o.id));
+	assert_true(store_node_removed(s, n->o.id));
 	remove.id = (char *)"self";
 	remove.force = true;
 	assert_int_equal(ask(s, &remove, NULL), -EBUSY); /* the last manager */
@@ -179,7 +179,7 @@ static void offer(struct node_description *d, const char *kind, int64_t number)
 static void what_a_node_offers(void **state)
 {
 	struct store *s = with_cluster();
-	struct node *n = object_new(KIND_NODE, "1111111111111111111111111", 1);
+	struct node *n = joining_node("1111111111111111111111111");
 	struct control_request join = {.op = CONTROL_NODE_JOIN, .new_node = n};
 	struct node_description d = {0};
 	struct control_request seen = {.op = CONTROL_NODE_SEEN, .id = n->o.id, .description = &d};
@@ -226,14 +226,17 @@ static void cert_expiry_set(struct store *s, int64_t expiry)
 /* Removes a node and returns how long its ID stays blocked, in ns. */
 static int64_t blocked_for(struct store *s)
 {
-	struct node *n = object_new(KIND_NODE, "2222222222222222222222222", 1);
+	auto_free char *id = xasprintf("%025zu", store_count(s, KIND_REMOVED_NODE));
+	struct node *n = joining_node(id);
 	struct control_request join = {.op = CONTROL_NODE_JOIN, .new_node = n};
 	struct control_request remove = {.op = CONTROL_NODE_REMOVE, .id = n->o.id, .force = true};
+	const struct removed_node *removed;
 	int64_t ret;
 
 	assert_ok(ask(s, &join, NULL), &last);
 	assert_ok(ask(s, &remove, NULL), &last);
-	ret = MAP_GET(&store_cluster(s)->blocked, n->o.id)->expiry - store_cluster(s)->o.updated;
+	removed = (const struct removed_node *)store_get(s, KIND_REMOVED_NODE, n->o.id);
+	ret = removed->expiry - removed->o.created;
 	object_free(&n->o);
 	return ret;
 }

@@ -26,7 +26,7 @@ static void task_add(struct store *s, const char *id, const char *node, enum tas
 static struct store *with_worker(void)
 {
 	struct store *s = with_cluster();
-	struct node *n = object_new(KIND_NODE, NODE, 1);
+	struct node *n = joining_node(NODE);
 	struct control_request join = {.op = CONTROL_NODE_JOIN, .new_node = n};
 
 	assert_ok(ask(s, &join, NULL), &last);

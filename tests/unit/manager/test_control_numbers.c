@@ -6,9 +6,9 @@
 #include "base/limits/network/balancer.h"
 #include "unit/manager/control_rig.h"
 
-static uint32_t seen(struct store *s, const char *id, uint32_t level)
+static uint32_t seen(struct store *s, const char *id)
 {
-	struct node_description d = {.feature_level = level};
+	struct node_description d = {0};
 	const struct control_request r = {
 		.op = CONTROL_NODE_SEEN, .id = (char *)(uintptr_t)id, .description = &d};
 
@@ -32,10 +32,9 @@ static void the_last_free_number_is_found_and_kept(void **state)
 	}
 	store_apply_changes(s, &c, &result);
 	changes_done(&c);
-	assert_int_equal(seen(s, "self", FEATURE_REMOVED_NODES), 0);
-	assert_int_equal(seen(s, "self", FEATURE_NETWORKING), 1);
-	assert_int_equal(seen(s, "n1", FEATURE_NETWORKING), 0);
-	assert_int_equal(seen(s, "self", FEATURE_NETWORKING), 1);
+	assert_int_equal(seen(s, "self"), 1);
+	assert_int_equal(seen(s, "n1"), 0);
+	assert_int_equal(seen(s, "self"), 1);
 	store_free(s);
 }
 

@@ -26,15 +26,6 @@ static void object_put(const struct object *old, struct object *o)
 	changes_done(&changes);
 }
 
-static void level_set(uint32_t level)
-{
-	const struct node *old = store_node(store, "self");
-	struct node *n = object_clone(&old->o);
-
-	n->description.feature_level = level;
-	object_put(&old->o, &n->o);
-}
-
 /* Replaces the rule's conditions with those in a list that is separated by spaces. */
 static void conditions_set(const char *list)
 {
@@ -48,7 +39,6 @@ static void conditions_set(const char *list)
 static int setup(void **state)
 {
 	store = with_cluster();
-	level_set(FEATURE_OIDC);
 	rule = (struct oidc_rule_spec){.token = {.name = xstrdup("ci"), .role = ACCESS_READ},
 				       .issuer = xstrdup(ISSUER),
 				       .audience = xstrdup("swarm")};
@@ -139,9 +129,6 @@ static void an_admin_can_name_the_claim_of_the_owner(void **state)
 
 	conditions_set("tenant=acme");
 	rule.owner_claim = xstrdup("tenant");
-	assert_true(rule_set(NULL) < 0);
-	assert_non_null(strstr(err_text(&last), "an owner claim"));
-	level_set(FEATURE_SELF_SERVICE);
 	assert_ok(rule_set(NULL), &last);
 	for (size_t i = 0; i < ARRAY_LEN(wide); i++) {
 		conditions_set(wide[i]);
@@ -183,9 +170,6 @@ static void invalid_rules_are_refused(void **state)
 	rule.lifetime = NS_PER_SEC * 3600 * LIMIT_OIDC_LIFE_HOURS + 1;
 	assert_int_equal(rule_set(NULL), -EINVAL);
 	rule.lifetime--;
-	level_set(FEATURE_OIDC - 1);
-	assert_int_equal(rule_set(NULL), -EINVAL);
-	level_set(FEATURE_OIDC);
 	assert_ok(rule_set(NULL), &last);
 	while (rule.claims.n <= LIMIT_OIDC_CLAIMS)
 		strs_add(&rule.claims, "a=b");
@@ -283,16 +267,6 @@ static void rule_make_for_people(void)
 	rule.client_id = xstrdup("shoal");
 }
 
-static void a_rule_for_people_needs_managers_that_know_it(void **state)
-{
-	rule_make_for_people();
-	assert_int_equal(rule_set(NULL), -EINVAL);
-	assert_non_null(strstr(err_text(&last), "upgrade all managers"));
-	level_set(FEATURE_SSO);
-	assert_ok(rule_set(NULL), &last);
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_SSO);
-}
-
 static void a_rule_for_people_that_admits_strangers_is_refused(void **state)
 {
 	static const char *const wide[] = {"",
@@ -310,7 +284,6 @@ static void a_rule_for_people_that_admits_strangers_is_refused(void **state)
 	static const char *const narrow[] = {"email=*@example.com", "email=ann@gmail.com",
 					     "groups=shop", "sub=1", "hd=example.com"};
 
-	level_set(FEATURE_SSO);
 	rule_make_for_people();
 	for (size_t i = 0; i < ARRAY_LEN(wide); i++) {
 		conditions_set(wide[i]);
@@ -327,7 +300,6 @@ static void a_rule_for_people_that_admits_strangers_is_refused(void **state)
 
 static void an_issuer_has_one_client_that_is_no_audience(void **state)
 {
-	level_set(FEATURE_SSO);
 	assert_ok(rule_set(NULL), &last);
 	str_set(&rule.token.name, "people");
 	rule_make_for_people();
@@ -368,7 +340,6 @@ int main(void)
 		OIDC_TEST(claims_must_be_current_and_unambiguous),
 		OIDC_TEST(only_a_changed_rule_loses_its_tokens),
 		OIDC_TEST(rules_and_valid_tokens_are_limited),
-		OIDC_TEST(a_rule_for_people_needs_managers_that_know_it),
 		OIDC_TEST(a_rule_for_people_that_admits_strangers_is_refused),
 		OIDC_TEST(an_issuer_has_one_client_that_is_no_audience),
 		OIDC_TEST(the_list_of_a_persons_rules_is_limited),

@@ -19,21 +19,18 @@ static int request(struct store *s, const char *node, const char *network, unsig
 	return rc;
 }
 
-/* Returns a store with a worker "other", an attachable network "over" and a manager at `level`. */
-static struct store *with_overlay(uint32_t level)
+/* Returns a store with a worker "other" and an attachable network "over". */
+static struct store *with_overlay(void)
 {
 	struct store *s = with_cluster();
 	struct network *n = object_new(KIND_NETWORK, "network", 1);
-	struct node *self = object_clone(&store_node(s, "self")->o);
 	struct store_result result;
 	struct changes changes;
 
 	n->spec = (struct network_spec){.name = xstrdup("over"), .attachable = true};
-	self->description.feature_level = level;
 	changes_init(&changes);
 	changes_create(&changes, &n->o);
 	changes_create(&changes, object_new(KIND_NODE, "other", 1));
-	changes_update(&changes, &store_node(s, "self")->o, &self->o, 1);
 	store_apply_changes(s, &changes, &result);
 	changes_done(&changes);
 	return s;
@@ -49,7 +46,7 @@ static const struct registration *registration_first(const struct store *s, cons
 
 static void a_node_changes_its_own_within_bounds(void **state)
 {
-	struct store *s = with_overlay(FEATURE_NETWORKING);
+	struct store *s = with_overlay();
 	auto_free char *long_name = xasprintf("%0*d", LIMIT_REGISTRATION_REQUEST, 0);
 	uint64_t version;
 
@@ -68,26 +65,10 @@ static void a_node_changes_its_own_within_bounds(void **state)
 	store_free(s);
 }
 
-static void only_a_grant_needs_the_feature_level(void **state)
-{
-	struct store *s = with_overlay(FEATURE_NETWORKING - 1);
-
-	assert_ok(request(s, "other", "over", 1), &last);
-	assert_non_null(strstr(registration_first(s, "other")->message, "upgrade all managers"));
-	store_free(s);
-	s = with_overlay(FEATURE_NETWORKING);
-	assert_ok(request(s, "other", "misspelt", 1), &last);
-	assert_true(store_cluster(s)->feature_level < FEATURE_NETWORKING);
-	assert_ok(request(s, "self", "over", 1), &last);
-	assert_int_equal(store_cluster(s)->feature_level, FEATURE_NETWORKING);
-	store_free(s);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_node_changes_its_own_within_bounds),
-		TEST(only_a_grant_needs_the_feature_level),
 	};
 
 	return RUN_TESTS(tests);

@@ -237,8 +237,6 @@ static void labels_without_effect_are_reported(void **state)
 	assert_fails(deploy(ADMIN,
 			    "{'Name':'job','Mode':{'GlobalJob':{}},'Labels':{" HOST("b.com") "}}"),
 		     -EINVAL, "a job");
-	put(NULL, object_new(KIND_NODE, "older", 1));
-	assert_fails(deploy(ADMIN, API_AT(HOST("b.com"))), -EINVAL, "(older)");
 }
 
 static void invalid_settings_are_refused(void **state)
@@ -281,17 +279,9 @@ static void settings_keep_their_key_and_do_not_show_it(void **state)
 		     -ESTALE, "try again");
 }
 
-static void frontend_settings_need_nodes_that_know_them(void **state)
+static void no_trusted_proxy_matches_every_address(void **state)
 {
-	struct node *n = object_new(KIND_NODE, "old", 0);
-
-	n->description.feature_level = FEATURE_PROXY_FRONT - 1;
-	n->spec.role = ROLE_WORKER;
-	put(NULL, &n->o);
-	assert_done(configure("{'Enabled':true}"));
-	assert_fails(configure("{'Enabled':true,'Frontend':{'TrustedProxies':['10.0.0.1']}}"),
-		     -EINVAL, "node old runs a version");
-	assert_done(configure("{'Enabled':true,'Constraints':['node.id!=old'],"
+	assert_done(configure("{'Enabled':true,"
 			      "'Frontend':{'TrustedProxies':['10.0.0.1']}}"));
 	assert_fails(configure("{'Frontend':{'TrustedProxies':['0.0.0.0/0']}}"), -EINVAL,
 		     "every address");
@@ -357,9 +347,8 @@ static void a_teams_service_is_trusted_only_with_its_id(void **state)
 	assert_done(configure(TRUST("'shop_web'")));
 }
 
-static void trusted_services_are_limited_and_need_new_nodes(void **state)
+static void trusted_services_are_limited(void **state)
 {
-	struct node *n = object_new(KIND_NODE, "old", 0);
 	struct proxy_front front = {0};
 
 	while (front.services.n < LIMIT_PROXY_SERVICES)
@@ -368,10 +357,6 @@ static void trusted_services_are_limited_and_need_new_nodes(void **state)
 	strs_add(&front.services, "tunnel");
 	assert_fails(proxy_front_check(&front, &last), -EINVAL, "at most");
 	strs_done(&front.services);
-	n->description.feature_level = FEATURE_TRUSTED_TASKS - 1;
-	put(NULL, &n->o);
-	assert_done(deploy(ADMIN, TUNNEL(IN_OVERLAY)));
-	assert_fails(configure(TRUST("'blog_tunnel'")), -EINVAL, "node old runs a version");
 }
 
 static void a_scoped_token_cannot_replace_a_certificate(void **state)
@@ -467,18 +452,6 @@ static void a_named_route_holds_a_valid_secret_of_its_stack(void **state)
 		     "service: shop_web");
 }
 
-static void an_older_node_prevents_names_and_tls(void **state)
-{
-	struct node *n = object_clone(&store_node(store, "self")->o);
-
-	n->description.feature_level = FEATURE_PROXY;
-	put(&store_node(store, "self")->o, &n->o);
-	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") AND("protocol", "h2c"))));
-	assert_fails(deploy(ADMIN, WEB_AT(NAMED("a.com"))), -EINVAL, "newer version");
-	assert_fails(deploy(ADMIN, WEB_AT(HOST("a.com") AND("protocol", "https"))), -EINVAL,
-		     "newer version");
-}
-
 #define RIG_TEST(f) cmocka_unit_test_setup_teardown(f, setup, rig_down)
 
 int main(void)
@@ -495,19 +468,18 @@ int main(void)
 		RIG_TEST(labels_without_effect_are_reported),
 		RIG_TEST(invalid_settings_are_refused),
 		RIG_TEST(settings_keep_their_key_and_do_not_show_it),
-		RIG_TEST(frontend_settings_need_nodes_that_know_them),
+		RIG_TEST(no_trusted_proxy_matches_every_address),
 		RIG_TEST(a_trusted_service_is_bound_to_its_id),
 		RIG_TEST(a_trusted_service_with_the_proxy_protocol_gets_a_warning),
 		RIG_TEST(a_service_that_others_could_pose_as_is_not_trusted),
 		RIG_TEST(a_teams_service_is_trusted_only_with_its_id),
-		RIG_TEST(trusted_services_are_limited_and_need_new_nodes),
+		RIG_TEST(trusted_services_are_limited),
 		RIG_TEST(a_scoped_token_cannot_replace_a_certificate),
 		RIG_TEST(the_proxy_shares_no_port_or_host_with_a_service),
 		RIG_TEST(a_named_route_owns_its_claims),
 		RIG_TEST(an_automatic_rollback_gives_no_host_the_port_of_another_route),
 		RIG_TEST(a_named_route_needs_the_same_grants),
 		RIG_TEST(a_named_route_holds_a_valid_secret_of_its_stack),
-		RIG_TEST(an_older_node_prevents_names_and_tls),
 	};
 
 	return RUN_TESTS(tests);

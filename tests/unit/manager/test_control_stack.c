@@ -36,7 +36,6 @@ static void a_stack_is_one_batch_and_repeating_it_writes_nothing(void **state)
 	assert_done(apply("ci"));
 	assert_true(result->created && result->changed && result->objects.n == 4);
 	assert_string_equal(web()->secrets.v[0].id, id_of("shop_key"));
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_STACKS);
 	assert_int_equal(store_count(store, KIND_AUDIT), 1 + result->objects.n);
 	v = stack_version_find(store, "shop", 1);
 	assert_string_equal(v->caller, "token ci");
@@ -53,18 +52,6 @@ static void a_stack_is_one_batch_and_repeating_it_writes_nothing(void **state)
 	request.tags = STACK_TAGS_UNKNOWN;
 	assert_done(apply("ci"));
 	assert_true(template_of("shop_web")->image_check && result->version == 1);
-}
-
-static void an_older_manager_prevents_the_request(void **state)
-{
-	struct node *n = object_new(KIND_NODE, "old", 1);
-
-	n->spec.role = ROLE_MANAGER;
-	n->description.hostname = xstrdup("beta");
-	n->description.feature_level = FEATURE_STACKS - 1;
-	put(NULL, &n->o);
-	add("web", "");
-	assert_fails(apply(ADMIN), -EINVAL, CONTROL_STACK_FEATURE);
 }
 
 static void all_errors_and_missing_grants_are_reported_once(void **state)
@@ -267,24 +254,6 @@ static void rules_are_checked_once_all_services_are_staged(void **state)
 	assert_int_equal(result->warnings.n, 0);
 }
 
-static void a_relative_peer_and_an_older_node_exclude_each_other(void **state)
-{
-	struct node *n = object_new(KIND_NODE, "old", 1);
-
-	n->description.feature_level = FEATURE_NETPOLICY;
-	put(NULL, &n->o);
-	assert_done(policy_deploy(ADMIN, "shop_*"));
-	assert_done(node_policy_level_check(store, FEATURE_NETPOLICY, &last));
-	assert_fails(policy_deploy(ADMIN, "./*"), -EINVAL, "newer version of Shoal on 1 node");
-	n = object_clone(&store_node(store, "old")->o);
-	n->description.feature_level = FEATURE_LEVEL;
-	put(&store_node(store, "old")->o, &n->o);
-	assert_done(policy_deploy(ADMIN, "./*"));
-	assert_fails(node_policy_level_check(store, FEATURE_NETPOLICY, &last), -EINVAL,
-		     "upgrade the node");
-	assert_done(node_policy_level_check(store, FEATURE_LEVEL, &last));
-}
-
 static void a_rollback_keeps_tasks_sticky(void **state)
 {
 	add("web", ENV("1"));
@@ -472,7 +441,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		STACK_TEST(a_stack_is_one_batch_and_repeating_it_writes_nothing),
-		STACK_TEST(an_older_manager_prevents_the_request),
 		STACK_TEST(all_errors_and_missing_grants_are_reported_once),
 		STACK_TEST(a_token_reaches_only_its_stacks_and_its_own_privileges),
 		STACK_TEST(a_pruned_service_gets_back_the_credentials_of_its_own_registry),
@@ -482,7 +450,6 @@ int main(void)
 		STACK_TEST(a_rollback_restores_configs_but_only_secrets_that_still_exist),
 		STACK_TEST(a_withheld_secret_keeps_the_value_of_the_stacks_services),
 		STACK_TEST(rules_are_checked_once_all_services_are_staged),
-		STACK_TEST(a_relative_peer_and_an_older_node_exclude_each_other),
 		STACK_TEST(a_rollback_keeps_tasks_sticky),
 		STACK_TEST(a_one_shot_runs_again_only_if_it_has_failed),
 		STACK_TEST(services_may_swap_ports_but_not_share_one),

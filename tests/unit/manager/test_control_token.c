@@ -10,22 +10,6 @@
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 #define NOW_NS 1000 /* the time of the rig */
 
-static struct store *with_level(uint32_t level)
-{
-	struct store *s = with_cluster();
-	const struct node *old = store_node(s, "self");
-	struct node *n = object_clone(&old->o);
-	struct store_result result;
-	struct changes changes;
-
-	n->description.feature_level = level;
-	changes_init(&changes);
-	changes_update(&changes, &old->o, &n->o, 1);
-	store_apply_changes(s, &changes, &result);
-	changes_done(&changes);
-	return s;
-}
-
 static int token_create(struct store *s, const char *name, enum access_role role, int64_t life_ns)
 {
 	uint8_t hash[SHA256_LEN] = {1};
@@ -53,14 +37,13 @@ static void token_put(struct store *s, const char *name, int64_t expires_ns)
 static void a_token_is_created_and_removed(void **state)
 {
 	const struct control_request remove = {.op = CONTROL_TOKEN_REMOVE, .id = (char *)"ci"};
-	struct store *s = with_level(FEATURE_ACCESS);
+	struct store *s = with_cluster();
 	const struct access_token *t;
 
 	assert_int_equal(token_create(s, "ci", ACCESS_READ, 500), 0);
 	t = (const struct access_token *)store_named(s, KIND_TOKEN, "ci");
 	assert_false(access_token_expired(t, NOW_NS + 499, t->clock));
 	assert_true(access_token_expired(t, NOW_NS + 500, t->clock));
-	assert_int_equal(store_cluster(s)->feature_level, FEATURE_ACCESS);
 	assert_int_equal(token_create(s, "ci", ACCESS_ADMIN, 0), -EEXIST);
 	assert_int_equal(ask(s, &remove, NULL), 0);
 	token_put(s, "ci0123456789", 0); /* its ID starts with the removed token's name */
@@ -70,7 +53,7 @@ static void a_token_is_created_and_removed(void **state)
 
 static void invalid_tokens_are_refused(void **state)
 {
-	struct store *s = with_level(FEATURE_ACCESS);
+	struct store *s = with_cluster();
 	int64_t longest_ns = LIMIT_TOKEN_LIFE_DAYS * DAY_NS;
 	char name[LIMIT_TOKEN_NAME + 2] = "";
 
@@ -90,7 +73,7 @@ static void invalid_tokens_are_refused(void **state)
 static void tokens_are_limited_and_old_ones_make_room(void **state)
 {
 	int64_t old_ns = NOW_NS - LIMIT_TOKEN_EXPIRED_DAYS * DAY_NS;
-	struct store *s = with_level(FEATURE_ACCESS);
+	struct store *s = with_cluster();
 
 	token_put(s, "old", old_ns);
 	for (unsigned i = 1; i < LIMIT_TOKENS; i++) {
@@ -114,7 +97,7 @@ static int ca_create(struct store *s, const char *cert)
 
 static void the_first_ca_stays(void **state)
 {
-	struct store *s = with_level(FEATURE_ACCESS);
+	struct store *s = with_cluster();
 	struct store_walk w;
 
 	assert_int_equal(ca_create(s, "first"), 0);
@@ -122,37 +105,6 @@ static void the_first_ca_stays(void **state)
 	store_walk_kind(&w, s, KIND_API_CA);
 	assert_string_equal(((const struct api_ca *)store_walk_next(&w))->cert, "first");
 	assert_null(store_walk_next(&w));
-	store_free(s);
-}
-
-static void an_older_manager_prevents_both(void **state)
-{
-	struct store *s = with_level(FEATURE_ACCESS - 1);
-
-	assert_int_equal(token_create(s, "ci", ACCESS_READ, 0), -EINVAL);
-	assert_non_null(strstr(last.msg, "upgrade all managers first"));
-	assert_int_equal(ca_create(s, "first"), -EINVAL);
-	store_free(s);
-}
-
-static void updates_and_patterns_need_current_managers(void **state)
-{
-	char *pattern = (char *)"pr-*";
-	uint8_t hash[SHA256_LEN] = {1};
-	struct access_token t = {
-		.spec = {.name = (char *)"pr", .role = ACCESS_READ, .stacks = {&pattern, 1}},
-		.hash = {hash, sizeof hash}};
-	struct token_edit edit = {0};
-	struct control_request r = {
-		.op = CONTROL_TOKEN_CREATE, .id = (char *)"ci", .token = &t, .token_edit = &edit};
-	struct store *s = with_level(FEATURE_TOKEN_UPDATES - 1);
-
-	assert_int_equal(ask(s, &r, NULL), -EINVAL);
-	assert_non_null(strstr(last.msg, "a stack pattern"));
-	assert_int_equal(token_create(s, "ci", ACCESS_READ, 0), 0);
-	r.op = CONTROL_TOKEN_UPDATE;
-	assert_int_equal(ask(s, &r, NULL), -EINVAL);
-	assert_non_null(strstr(last.msg, "upgrade all managers first"));
 	store_free(s);
 }
 
@@ -185,8 +137,6 @@ int main(void)
 		TEST(invalid_tokens_are_refused),
 		TEST(tokens_are_limited_and_old_ones_make_room),
 		TEST(the_first_ca_stays),
-		TEST(an_older_manager_prevents_both),
-		TEST(updates_and_patterns_need_current_managers),
 		TEST(the_text_is_parsed_and_redacted),
 	};
 

@@ -12,6 +12,7 @@
 #include "manager/rules/service_sticky.h"
 #include "model/problem/reason.h"
 #include "model/swarm/grant.h"
+#include "unit/manager/migration_rig.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 #define DAY (24LL * 60 * MINUTE)
@@ -205,25 +206,16 @@ static void a_running_task_moves_once_whatever_its_restart_policy(void **state)
 static void invalid_bindings_are_refused(void **state)
 {
 	struct controllers *c = cluster(1);
-	struct node *n = controllers_edit(c, KIND_NODE, "n1");
 	struct service *s = object_clone(&db(c)->o);
 
 	assert_int_equal(slot_bind(c, 0, "n2"), -EINVAL);
 	assert_int_equal(slot_bind(c, 2, "n2"), -EINVAL);
 	assert_int_equal(slot_bind(c, 1, "n9"), -ENOENT);
 	assert_int_equal(slot_bind(c, 1, NULL), -EINVAL);
-	n->spec.role = ROLE_MANAGER;
-	n->description.feature_level = FEATURE_STICKY_BINDINGS - 1;
-	controllers_update(c, n);
-	assert_int_equal(slot_bind(c, 1, "n2"), -EINVAL);
-	assert_non_null(
-		strstr(last.msg, "binding a sticky slot to a node requires a newer version"));
 	service_constrain(s, "node.id != n2");
 	service_change(c, s);
 	assert_int_equal(slot_bind(c, 1, "n2"), -EINVAL);
 	assert_non_null(strstr(last.msg, "constraints"));
-	service_rm(c, DB); /* the older manager does not prevent this */
-	assert_int_equal(store_count(c->store, KIND_BINDINGS), 0);
 	controllers_free(c);
 }
 
@@ -358,8 +350,9 @@ static void an_upgraded_node_keeps_its_bindings_until_it_has_reported(void **sta
 	struct node *n = controllers_edit(c, KIND_NODE, "n1");
 	struct node_description upgraded = {.feature_level = FEATURE_LEVEL};
 
-	n->description.feature_level = FEATURE_STICKY_BINDINGS - 1;
+	n->description.feature_level = 6; /* release 0.2.0 reports no volumes */
 	controllers_update(c, n);
+	migration_run(c->store);
 	service_rm(c, DB);
 	controllers_pass(c, DAY);
 	assert_ok(ask(c, (struct control_request){.op = CONTROL_NODE_SEEN,
@@ -658,7 +651,6 @@ static void a_drain_names_a_limited_number_of_tasks(void **state)
 static void the_order_of_a_drain_lasts_until_the_availability_changes(void **state)
 {
 	struct controllers *c = cluster(1);
-	struct node *n;
 
 	assert_int_equal(node_set(c, AVAILABILITY_PAUSE, DRAIN_ORDER_START_FIRST), -EINVAL);
 	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_START_FIRST), &last);
@@ -666,15 +658,6 @@ static void the_order_of_a_drain_lasts_until_the_availability_changes(void **sta
 	assert_true(store_node(c->store, "n1")->drain_starts_first);
 	assert_ok(node_set(c, AVAILABILITY_ACTIVE, DRAIN_ORDER_UNCHANGED), &last);
 	assert_false(store_node(c->store, "n1")->drain_starts_first);
-	controllers_free(c);
-
-	c = cluster(1);
-	n = controllers_edit(c, KIND_NODE, "n2");
-	n->spec.role = ROLE_MANAGER;
-	n->description.feature_level = FEATURE_SAFE_UPDATES - 1;
-	controllers_update(c, n);
-	assert_int_equal(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_START_FIRST), -EINVAL);
-	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_SERVICE), &last);
 	controllers_free(c);
 }
 

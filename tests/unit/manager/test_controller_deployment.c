@@ -325,21 +325,6 @@ static void a_met_dependency_restarts_the_deadline(void **state)
 	assert_reason(PROGRESS_DEADLINE);
 }
 
-static void an_old_manager_prevents_canaries_and_a_deadline(void **state)
-{
-	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
-	struct node *n = controllers_edit(c, KIND_NODE, "n1");
-
-	cluster->feature_level = FEATURE_DEPLOYMENTS - 1;
-	controllers_update(c, cluster);
-	n->spec.role = ROLE_MANAGER;
-	controllers_update(c, n);
-	create("v1", 1, "pause");
-	assert_int_equal(deadline_set(2 * MINUTE), -EINVAL);
-	assert_int_equal(relabel(CANARY_LABEL, "1"), -EINVAL);
-	assert_non_null(strstr(error.msg, CANARY_LABEL " requires a newer version"));
-}
-
 static void a_task_that_turns_unready_while_it_is_monitored_fails_the_update(void **state)
 {
 	struct service *s;
@@ -687,7 +672,6 @@ int main(void)
 		CASE(a_missing_dependency_fails_at_the_deadline),
 		CASE(a_running_dependency_suspends_the_deadline),
 		CASE(a_met_dependency_restarts_the_deadline),
-		CASE(an_old_manager_prevents_canaries_and_a_deadline),
 		CASE(a_task_that_turns_unready_while_it_is_monitored_fails_the_update),
 		CASE(a_drain_keeps_the_old_task_while_the_new_one_is_unready),
 		CASE(scaling_down_removes_an_unready_task_first),

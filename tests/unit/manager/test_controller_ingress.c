@@ -9,7 +9,7 @@
 #include "manager/rules/ingress.h"
 #include "unit/seed.h"
 
-static void node_set(struct controllers *c, const char *id, enum node_role role, uint32_t level)
+static void node_set(struct controllers *c, const char *id, enum node_role role)
 {
 	struct node *n;
 
@@ -17,7 +17,6 @@ static void node_set(struct controllers *c, const char *id, enum node_role role,
 		node_add(c, id, 0, 0);
 	n = controllers_edit(c, KIND_NODE, id);
 	n->spec.role = role;
-	n->description.feature_level = level;
 	n->number = (uint32_t)id[1];
 	controllers_update(c, n);
 }
@@ -32,7 +31,7 @@ static void object_add(struct controllers *c, struct object *o)
 }
 
 /* Returns a swarm whose one manager has the feature level. `pool` has /26 subnets, or is NULL. */
-static struct controllers *swarm_new(uint32_t level, const char *pool)
+static struct controllers *swarm_new(const char *pool)
 {
 	struct controllers *c = controllers_new(1);
 	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
@@ -43,7 +42,7 @@ static struct controllers *swarm_new(uint32_t level, const char *pool)
 		cluster->subnet_size = 26;
 	}
 	object_add(c, &cluster->o);
-	node_set(c, "m1", ROLE_MANAGER, level);
+	node_set(c, "m1", ROLE_MANAGER);
 	(void)controllers_quiet(c);
 	return c;
 }
@@ -122,36 +121,36 @@ static size_t addresses_count(struct controllers *c)
 	return ret;
 }
 
-static void the_last_upgrade_adds_it_and_replaces_no_task(void **state)
+static void a_swarm_that_never_had_it_gets_it_and_replaces_no_task(void **state)
 {
-	struct controllers *c = swarm_new(FEATURE_NETWORKING, NULL);
+	struct controllers *c = controllers_new(1);
+	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
 	auto_free char *task = NULL;
 	uint64_t digest;
 
-	node_set(c, "m2", ROLE_MANAGER, FEATURE_LEVEL);
-	node_set(c, "w3", ROLE_WORKER, FEATURE_NETWORKING);
+	node_set(c, "m1", ROLE_MANAGER);
 	network_add(c, "ingress", "10.248.0.0/24");
 	published_add(c, "web", 3);
 	assert_int_equal(addresses_count(c), 0);
 	assert_null(store_ingress(c->store));
+	task = xstrdup(task_in(c, "web", 1)->o.id);
+	cluster->spec.name = xstrdup("default");
+	object_add(c, &cluster->o);
 	assert_int_equal(
 		ingress_service_check(c->store, &store_service(c->store, "web")->spec, NULL), 0);
-	task = xstrdup(task_in(c, "web", 1)->o.id);
-	node_set(c, "m1", ROLE_MANAGER, FEATURE_LEVEL);
 	digest = inventory_digest(c->store);
 	assert_int_equal(addresses_count(c), 4);
 	assert_string_equal(task_in(c, "web", 1)->o.id, task);
 	assert_int_equal(task_in(c, "web", 1)->networks.n, 0);
 	assert_string_equal(store_ingress(c->store)->spec.name, "shoal_ingress");
 	assert_string_equal(subnet_of(store_ingress(c->store), 0), "10.248.1.0/24");
-	assert_int_equal(store_cluster(c->store)->feature_level, FEATURE_INGRESS);
 	assert_true(inventory_digest(c->store) == digest);
 	controllers_free(c);
 }
 
 static void a_removed_one_stays_removed(void **state)
 {
-	struct controllers *c = swarm_new(FEATURE_LEVEL, NULL);
+	struct controllers *c = swarm_new(NULL);
 	struct service *s = service_make(c, "web", 1);
 	uint64_t digest = inventory_digest(c->store);
 
@@ -171,7 +170,7 @@ static void a_removed_one_stays_removed(void **state)
 
 static void addresses_follow_the_ports(void **state)
 {
-	struct controllers *c = swarm_new(FEATURE_LEVEL, NULL);
+	struct controllers *c = swarm_new(NULL);
 	struct service *both = service_make(c, "both", 2);
 
 	network_add(c, "a", NULL);
@@ -191,7 +190,7 @@ static void addresses_follow_the_ports(void **state)
 
 static void it_grows_and_gives_way(void **state)
 {
-	struct controllers *c = swarm_new(FEATURE_LEVEL, NULL);
+	struct controllers *c = swarm_new(NULL);
 
 	published_add(c, "web", 800);
 	assert_int_equal(addresses_count(c), 801);
@@ -212,7 +211,7 @@ static void it_grows_and_gives_way(void **state)
 
 static void tasks_run_when_no_subnet_is_left(void **state)
 {
-	struct controllers *c = swarm_new(FEATURE_LEVEL, "172.30.0.0/25");
+	struct controllers *c = swarm_new("172.30.0.0/25");
 
 	network_add(c, "a", NULL);
 	published_add(c, "web", 70);
@@ -231,7 +230,7 @@ static void tasks_run_when_no_subnet_is_left(void **state)
 static void random_changes_leave_unique_addresses(void **state)
 {
 	static const char *const subnets[] = {"172.30.0.0/27", "172.30.0.128/26", "172.30.1.0/26"};
-	struct controllers *c = swarm_new(FEATURE_LEVEL, "172.30.0.0/21");
+	struct controllers *c = swarm_new("172.30.0.0/21");
 
 	c->random += test_seed();
 	published_add(c, "web", 1);
@@ -261,9 +260,9 @@ static void netmap_changed(void *arg, const struct object *old, const struct obj
 	netmap_event(arg, old, cur);
 }
 
-static void old_nodes_stay_out_of_an_encrypted_mesh(void **state)
+static void an_encrypted_ingress_network_replaces_the_first(void **state)
 {
-	struct controllers *c = swarm_new(FEATURE_LEVEL, NULL);
+	struct controllers *c = swarm_new(NULL);
 	struct netmap *map = netmap_new(c->store, NULL, NULL, NULL);
 	struct store_watch watch = {.changed = netmap_changed, .arg = map};
 	struct network *safe = network_make(c, "safe", NULL);
@@ -274,18 +273,13 @@ static void old_nodes_stay_out_of_an_encrypted_mesh(void **state)
 	assert_int_equal(ingress_create_check(c->store, &safe->spec, NULL), -EEXIST);
 	network_remove(c, store_ingress(c->store)->o.id);
 	assert_int_equal(ingress_create_check(c->store, &safe->spec, NULL), 0);
-	node_set(c, "w2", ROLE_WORKER, FEATURE_NETWORKING);
-	assert_int_equal(ingress_create_check(c->store, &safe->spec, NULL), -EINVAL);
+	node_set(c, "w2", ROLE_WORKER);
 	published_add(c, "web", 1);
 	(void)controllers_quiet(c);
 	assert_true(netmap_is_on(map, SESSION_MESH, "w2", "w2"));
 	object_add(c, &safe->o);
 	assert_int_equal(addresses_count(c), 2);
 	assert_true(netmap_is_on(map, SESSION_MESH, "m1", "m1"));
-	assert_false(netmap_is_on(map, SESSION_MESH, "w2", "w2"));
-	netmap_reset(map);
-	assert_false(netmap_is_on(map, SESSION_MESH, "w2", "w2"));
-	node_set(c, "w2", ROLE_WORKER, FEATURE_LEVEL);
 	assert_true(netmap_is_on(map, SESSION_MESH, "w2", "w2"));
 	store_watch_remove(c->store, &watch);
 	netmap_free(map);
@@ -295,13 +289,13 @@ static void old_nodes_stay_out_of_an_encrypted_mesh(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(the_last_upgrade_adds_it_and_replaces_no_task),
+		TEST(a_swarm_that_never_had_it_gets_it_and_replaces_no_task),
 		TEST(a_removed_one_stays_removed),
 		TEST(addresses_follow_the_ports),
 		TEST(it_grows_and_gives_way),
 		TEST(tasks_run_when_no_subnet_is_left),
 		TEST(random_changes_leave_unique_addresses),
-		TEST(old_nodes_stay_out_of_an_encrypted_mesh),
+		TEST(an_encrypted_ingress_network_replaces_the_first),
 	};
 
 	return RUN_TESTS(tests);

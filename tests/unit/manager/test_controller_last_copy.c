@@ -358,41 +358,6 @@ static void copies_resume_after_the_boot(void **state)
 	assert_last_copy(LAST_COPY_NONE);
 }
 
-static void an_older_node_is_waited_for_until_its_task_runs_again(void **state)
-{
-	struct node *n;
-
-	swarm_start(AUTOMATIC);
-	n = controllers_edit(c, KIND_NODE, "n1");
-	n->description.feature_level = FEATURE_LAST_COPY - 1;
-	controllers_update(c, n);
-	drain();
-	assert_last_copy(LAST_COPY_UNAVAILABLE);
-	power_cut();
-	assert_waits("clean stop");
-	lapsed = false;
-	node_state(c, "n1", NODE_READY);
-	node_availability(c, "n1", AVAILABILITY_ACTIVE);
-	time_pass(MINUTE);
-	assert_last_copy(LAST_COPY_NONE);
-}
-
-static void no_last_copy_is_ordered_through_an_older_manager(void **state)
-{
-	struct node *n;
-
-	swarm_start(AUTOMATIC);
-	n = controllers_edit(c, KIND_NODE, "n3");
-	n->manager = xcalloc(1, sizeof *n->manager);
-	n->description.feature_level = FEATURE_LAST_COPY - 1;
-	controllers_update(c, n);
-	drain();
-	assert_last_copy(LAST_COPY_UNAVAILABLE);
-	node_upgrade(c, "n3");
-	work();
-	assert_last_copy(LAST_COPY_COMPLETE);
-}
-
 int main(void)
 {
 #define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
@@ -420,8 +385,6 @@ int main(void)
 		SWARM_TEST(a_lease_that_was_never_granted_before_a_shutdown_is_replaced),
 		SWARM_TEST(a_final_copy_permits_a_failover_once_the_lease_has_lapsed),
 		SWARM_TEST(copies_resume_after_the_boot),
-		SWARM_TEST(an_older_node_is_waited_for_until_its_task_runs_again),
-		SWARM_TEST(no_last_copy_is_ordered_through_an_older_manager),
 	};
 
 	return RUN_TESTS(tests);

@@ -3,22 +3,6 @@
  */
 #include "unit/manager/groups_rig.h"
 
-static void an_older_node_gets_a_renamed_service_only_after_the_old_task(void **state)
-{
-	struct node *n;
-
-	swarm_start(NULL);
-	n = controllers_edit(c, KIND_NODE, "n1");
-	n->description.feature_level = FEATURE_VOLUME_GROUPS - 1;
-	controllers_update(c, n);
-	remove_service("db");
-	service_create(service_describe("postgres", 1, "data", NULL));
-	(void)controllers_settle(c);
-	assert_says(why_waits("postgres"), "a task of a removed service to exit");
-	work();
-	assert_string_equal(runs_on("postgres", 1), "n1");
-}
-
 static void a_renamed_service_is_assigned_only_after_the_order_to_stop_the_old_task(void **state)
 {
 	swarm_start(NULL);
@@ -268,7 +252,6 @@ int main(void)
 {
 #define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
 	const struct CMUnitTest tests[] = {
-		SWARM_TEST(an_older_node_gets_a_renamed_service_only_after_the_old_task),
 		SWARM_TEST(a_renamed_service_is_assigned_only_after_the_order_to_stop_the_old_task),
 		SWARM_TEST(a_renamed_service_waits_until_the_old_one_is_removed),
 		SWARM_TEST(only_one_of_two_waiting_names_starts),

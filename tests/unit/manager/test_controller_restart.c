@@ -352,6 +352,7 @@ static void history_is_kept_to_its_limit(void **state)
 	controllers_apply(c, &batch);
 	cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
 	cluster->spec.orchestration.task_history = xmemdup(&limit, sizeof limit);
+	cluster->ingress_created = true;
 	controllers_update(c, cluster);
 	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, "web", is_any), 2 + 2);
@@ -381,6 +382,7 @@ static void no_history_still_ends_for_good(void **state)
 
 	cluster->spec.name = xstrdup("default");
 	cluster->spec.orchestration.task_history = xmemdup(&limit, sizeof limit);
+	cluster->ingress_created = true;
 	changes_init(&batch);
 	changes_create(&batch, &cluster->o);
 	controllers_apply(c, &batch);

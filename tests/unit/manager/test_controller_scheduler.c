@@ -212,74 +212,25 @@ static void wakes_come_in_time(void **state)
 	wakes_done(&w);
 }
 
-static struct service *service_in(struct controllers *c, struct network *n)
-{
-	struct service *s = service_make(c, n->o.id, 1);
-	struct changes batch;
-
-	service_attach(s, n->o.id);
-	changes_init(&batch);
-	changes_create(&batch, &n->o);
-	controllers_apply(c, &batch);
-	return s;
-}
-
 static void an_older_node_gets_no_task_that_it_would_misread(void **state)
 {
-	static const char *const waiting[] = {"six", "lan", "option", "proxy"};
 	struct controllers *c = controllers_new(1);
-	struct network *six = network_make(c, "six", "fd00:6::/64");
-	struct network *lan = network_make(c, "lan", NULL);
-	struct service *s;
+	struct service *s = service_make(c, "web", 1);
 	struct node *n;
 
 	node_add(c, "old", CPU, GIB);
-	service_add(c, service_in(c, network_make(c, "plain", NULL)));
-	six->spec.enable_ipv6 = true;
-	service_add(c, service_in(c, six));
-	str_set(&lan->spec.driver, "macvlan");
-	service_add(c, service_in(c, lan));
-	s = service_in(c, network_make(c, "option", NULL));
-	strmap_set(&s->spec.task.networks.v[0].driver_opts, ENDPOINT_IFNAME, "back0");
-	service_add(c, s);
-	s = service_make(c, "proxy", 1);
 	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
-	strmap_set(&s->spec.task.container->labels, PROXY_LABEL, "true");
+	strmap_set(&s->spec.task.container->labels, ATTACHED_LABEL, "true");
 	service_add(c, s);
 	controllers_pass(c, NS_PER_SEC);
-	assert_running(c, "plain", 1);
-	for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
-		assert_string_equal(
-			str_or_empty(task_in(c, waiting[i], 1)->status.err),
-			"no suitable node (a newer version of Shoal is needed on 1 node)");
+	assert_string_equal(str_or_empty(task_in(c, "web", 1)->status.err),
+			    "no suitable node (a newer version of Shoal is needed on 1 node)");
 
 	n = controllers_edit(c, KIND_NODE, "old");
-	n->description.feature_level = FEATURE_NETWORKING;
+	n->description.feature_level = FEATURE_LEVEL;
 	controllers_update(c, n);
 	controllers_pass(c, NS_PER_SEC);
-	for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
-		assert_running(c, waiting[i], 1);
-	controllers_free(c);
-}
-
-static void an_older_node_gets_no_task_with_swap_settings(void **state)
-{
-	struct controllers *c = controllers_new(1);
-	struct service *s = service_make(c, "swap", 1);
-	struct node *n;
-
-	node_add(c, "old", CPU, GIB);
-	s->spec.task.resources = xcalloc(1, sizeof *s->spec.task.resources);
-	s->spec.task.resources->swappiness = xcalloc(1, sizeof(int64_t));
-	service_add(c, s);
-	controllers_pass(c, NS_PER_SEC);
-	assert_running(c, "swap", 0);
-
-	n = controllers_edit(c, KIND_NODE, "old");
-	n->description.feature_level = FEATURE_TASK_OPTIONS;
-	controllers_update(c, n);
-	controllers_pass(c, NS_PER_SEC);
-	assert_running(c, "swap", 1);
+	assert_running(c, "web", 1);
 	controllers_free(c);
 }
 
@@ -287,7 +238,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(an_older_node_gets_no_task_that_it_would_misread),
-		TEST(an_older_node_gets_no_task_with_swap_settings),
 		TEST(pending_tasks_say_why),
 		TEST(a_thousand_waiting_tasks_all_say_why),
 		TEST(a_given_node_is_kept_to),

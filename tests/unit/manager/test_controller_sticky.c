@@ -3,6 +3,7 @@
  *
  * All controllers run, and the leader changes after every batch.
  */
+#include "model/swarm/object_migrate.h"
 #include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
@@ -271,7 +272,7 @@ static void the_previous_reset_value_is_known_after_an_upgrade(void **state)
 		label_set(c, STICKY_RESET_LABEL, "2");
 		s = controllers_edit(c, KIND_SERVICE, "db");
 		s->sticky->used.n = 0;
-		controllers_update(c, s);
+		controllers_update(c, object_migrate(&s->o));
 		node_availability(c, "n1", AVAILABILITY_DRAIN);
 		if (rolls_back)
 			service_roll_back(c, "db");

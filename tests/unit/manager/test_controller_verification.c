@@ -65,10 +65,8 @@ static void a_failure_is_a_problem_until_the_latest_snapshot_passes(void **state
 	assert_null(verify(SNAPSHOT_ID)->failure);
 }
 
-static void a_request_needs_a_repository_a_backup_and_a_current_node(void **state)
+static void a_request_needs_a_repository_and_a_backup(void **state)
 {
-	struct node *n;
-
 	swarm_start(NULL);
 	assert_refused(slot_request("db", CONTROL_SLOT_VERIFY, NULL), "no backup repository");
 	repository_add(c);
@@ -77,10 +75,6 @@ static void a_request_needs_a_repository_a_backup_and_a_current_node(void **stat
 	stalled = ORDER_VERIFY;
 	(void)verify(NULL);
 	assert_refused(slot_request("db", CONTROL_SLOT_VERIFY, NULL), "is in progress");
-	n = controllers_edit(c, KIND_NODE, "n1");
-	n->description.feature_level = FEATURE_VERIFICATION - 1;
-	controllers_update(c, n);
-	assert_refused(slot_request("db", CONTROL_SLOT_VERIFY, NULL), "cannot verify backups");
 }
 
 static void a_scheduled_failure_is_retried(void **state)
@@ -278,7 +272,7 @@ int main(void)
 #define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_failure_is_a_problem_until_the_latest_snapshot_passes),
-		SWARM_TEST(a_request_needs_a_repository_a_backup_and_a_current_node),
+		SWARM_TEST(a_request_needs_a_repository_and_a_backup),
 		SWARM_TEST(a_scheduled_failure_is_retried),
 		SWARM_TEST(a_schedule_without_a_backup_or_a_result_becomes_overdue),
 		SWARM_TEST(a_move_interrupts_a_verification_without_a_failure),

@@ -24,14 +24,6 @@ static void quota_exclude(const char *node)
 	table_done(&quota_spec_table, &spec);
 }
 
-static void node_downgrade(const char *id)
-{
-	struct node *n = controllers_edit(c, KIND_NODE, id);
-
-	n->description.feature_level = FEATURE_SLOT_DATA - 1;
-	controllers_update(c, n);
-}
-
 static int job_run(void)
 {
 	struct one_off_request run = {.args = {.v = (char *[]){TEXT("check")}, .n = 1}};
@@ -193,8 +185,6 @@ static void unsuitable_targets_are_refused(void **state)
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "node n2 is not ready");
 	node_availability(c, "n2", AVAILABILITY_DRAIN);
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "is drained or paused");
-	node_downgrade("n2");
-	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "cannot copy volumes; upgrade it");
 	quota_exclude("n3");
 	assert_refused(request(CONTROL_SLOT_MOVE, "n3"), "quota does not permit node n3");
 	assert_ok(request(CONTROL_SLOT_MOVE, NULL), &last);
@@ -224,8 +214,6 @@ static void unsuitable_sources_are_refused(void **state)
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "service db is being updated");
 	time_pass(MINUTE);
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "/srv is a bind mount");
-	node_downgrade("n1");
-	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "its node n1 runs a version");
 	node_state(c, "n1", NODE_DOWN);
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "its node n1 is not ready");
 	label_set(STICKY_LABEL, "prefer");

@@ -159,21 +159,6 @@ static void tasks_that_take_no_traffic(void **state)
 	}
 }
 
-static void an_old_node_is_no_part_of_the_mesh(void **state)
-{
-	agent_close(1);
-	agents[1].tables[MESH].version = 0;
-	NODE_EDIT(1)->description.feature_level = FEATURE_REMOVED_NODES;
-	port_add(SERVICE_EDIT(0), 8080);
-	commit();
-	agent_open(1, 1);
-	turns(1000);
-	assert_int_equal(agents[1].tables[MESH].version, 0);
-	assert_null(entry(MESH, NODE(1)));
-	assert_int_equal(entry(MESH, TASK(1))->node_number, 0);
-	assert_string_equal(why(1), "node too old for the routing mesh");
-}
-
 static bool label_is_taken(const char *label, const char *value)
 {
 	struct strmap labels = {0};
@@ -217,7 +202,6 @@ int main(void)
 		SWARM_TEST(a_restarted_manager_derives_the_same),
 		SWARM_TEST(weights_follow_the_labels_of_service_and_node),
 		SWARM_TEST(tasks_that_take_no_traffic),
-		SWARM_TEST(an_old_node_is_no_part_of_the_mesh),
 		SWARM_TEST(bad_labels_are_refused_by_name),
 	};
 

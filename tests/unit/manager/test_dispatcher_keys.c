@@ -32,36 +32,31 @@ static void a_confirmation_is_not_answered_with_all_keys(void **state)
 	assert_int_equal(agents[0].key_frames, 2);
 }
 
-static void the_switch_is_announced_and_dismisses_old_agents(void **state)
+static void the_switch_is_announced(void **state)
 {
 	struct cluster *c = make(KIND_CLUSTER, ID(1));
-	int closed = 0;
 
 	c->spec.name = xstrdup("default");
-	for (unsigned i = 0; i < n_agents; i++)
-		NODE_EDIT(i)->description.feature_level = FEATURE_ENCRYPT_ALL - (i == 0);
 	commit();
 	for (unsigned i = 0; i < n_agents; i++)
 		agent_open(i, 0);
 	turns(1000);
 	agents[0].welcomes = 0;
-	agents[0].stream.close_code = &closed;
 	((struct cluster *)edit(KIND_CLUSTER, ID(1)))->encryption_test = 1;
 	commit();
 	turns(1000);
 	assert_int_equal(agents[0].welcomes, 1);
-	assert_int_equal(closed, 0);
 	((struct cluster *)edit(KIND_CLUSTER, ID(1)))->encrypted = true;
 	commit();
-	assert_int_equal(closed, -EAGAIN);
-	agents[0].stream.close_code = NULL;
+	turns(1000);
+	assert_int_equal(agents[0].welcomes, 2);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_confirmation_is_not_answered_with_all_keys),
-		SWARM_TEST(the_switch_is_announced_and_dismisses_old_agents),
+		SWARM_TEST(the_switch_is_announced),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

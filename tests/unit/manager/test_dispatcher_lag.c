@@ -117,7 +117,8 @@ static void the_only_manager_reports_the_version_that_it_started_with(void **sta
 static int describe(int hostname, int os, int address)
 {
 	struct session_open open = {.description = {.hostname = xasprintf("%*s", hostname, ""),
-						    .platform.os = xasprintf("%*s", os, "")},
+						    .platform.os = xasprintf("%*s", os, ""),
+						    .feature_level = FEATURE_LEVEL},
 				    .data_addr = xasprintf("%*s", address, "")};
 	int code = 0;
 
@@ -139,6 +140,21 @@ static void an_oversized_description_closes_the_session(void **state)
 		0);
 }
 
+static void a_node_that_is_too_old_gets_no_session(void **state)
+{
+	int closed = 0;
+
+	agent_close(0);
+	NODE_EDIT(0)->description.feature_level = FEATURE_LEVEL_MIN - 1;
+	commit();
+	agents[0].welcomes = 0;
+	agents[0].stream.close_code = &closed;
+	agent_open(0, 0);
+	assert_int_equal(closed, -EAGAIN);
+	assert_int_equal(agents[0].welcomes, 0);
+	agents[0].stream.close_code = NULL;
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -146,6 +162,7 @@ int main(void)
 		SWARM_TEST(a_leader_with_an_older_store_must_still_lead),
 		SWARM_TEST(only_a_restarted_agent_needs_a_barrier),
 		SWARM_TEST(an_oversized_description_closes_the_session),
+		SWARM_TEST(a_node_that_is_too_old_gets_no_session),
 		SWARM_TEST(a_failed_barrier_is_retried),
 		SWARM_TEST(a_node_that_leaves_during_the_barrier_gets_no_session),
 		SWARM_TEST(with_full_disks_only_the_leader_accepts_a_restarted_agent),

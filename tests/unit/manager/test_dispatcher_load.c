@@ -13,10 +13,8 @@ static void swarm_start(unsigned nodes)
 	rig_start(nodes);
 	(void)service_make(0);
 	commit();
-	for (unsigned i = 0; i < nodes; i++) {
-		agents[i].patient = true;
+	for (unsigned i = 0; i < nodes; i++)
 		agent_open(i, 0);
-	}
 	turns(1000);
 	for (unsigned i = 0; i < nodes; i++)
 		agents[i].assign_frames = 0;
@@ -230,22 +228,6 @@ static void acknowledgements_travel_with_other_messages(void **state)
 	rig_stop();
 }
 
-/* It would resend after 500 ms without a response, and take a failure for a success. */
-static void an_older_agent_gets_successes_at_once_and_no_failures(void **state)
-{
-	swarm_start(1);
-	agents[0].patient = false;
-	agent_open(0, 0);
-	rig.holds = true;
-	agent_report(&agents[0], 0, failure);
-	agent_report(&agents[0], 0, failure);
-	held_end(0);
-	held_end(-EINPROGRESS);
-	assert_int_equal(agents[0].taken, 1);
-	assert_int_equal(agents[0].failed, 0);
-	rig_stop();
-}
-
 static void a_committed_status_does_not_go_to_the_leader(void **state)
 {
 	swarm_start(1);
@@ -273,15 +255,13 @@ static void repeated_statuses_take_several_iterations(void **state)
 	swarm_start(1);
 	plain_task_make(0, 0)->status = failure;
 	commit();
-	agents[0].patient = false;
-	agent_open(0, 0);
 	for (; !agents[0].stream.paused; sent++) {
 		assert_true(sent < LIMIT_STATUS_QUEUE / 100);
 		agent_report(&agents[0], 0, failure);
 	}
 	mail_deliver();
 	assert_in_range(agents[0].taken, 1, sent / 2);
-	turns(10);
+	turns(10000); /* the last acknowledgements wait for a heartbeat */
 	assert_int_equal(agents[0].taken, sent);
 	assert_false(agents[0].stream.paused);
 	rig_stop();
@@ -330,7 +310,6 @@ int main(void)
 		TEST(an_ended_session_takes_its_waiting_statuses_along),
 		TEST(statuses_precede_a_leave),
 		TEST(acknowledgements_travel_with_other_messages),
-		TEST(an_older_agent_gets_successes_at_once_and_no_failures),
 		TEST(a_committed_status_does_not_go_to_the_leader),
 		TEST(repeated_statuses_take_several_iterations),
 		TEST(a_malformed_report_ends_its_session),

@@ -35,7 +35,6 @@ static void only_selected_nodes_get_the_state(void **state)
 	assert_true(!got[0].complete && got[0].routes.n == 1 && got[0].certificates.n == 1);
 	assert_true(updates[1] == 1 && got[1].complete && !got[1].enabled &&
 		    !got[1].certificates.n);
-	assert_int_equal(updates[2], 0);
 
 	strmap_set(&NODE_EDIT(0)->spec.labels, "edge", "no");
 	strmap_set(&NODE_EDIT(1)->spec.labels, "edge", "yes");
@@ -47,13 +46,10 @@ static void only_selected_nodes_get_the_state(void **state)
 	assert_true(got[1].complete && !got[1].enabled);
 }
 
-static void a_node_runs_the_proxy_only_with_all_its_settings(void **state)
+static void a_node_gets_the_settings_and_learns_of_its_drain(void **state)
 {
 	strs_add(&((struct swarm_proxy *)edit(KIND_PROXY, PROXY_ID))->spec.front.listen,
 		 "10.0.0.1");
-	(void)deliver();
-	assert_true(got[0].complete && !got[0].enabled);
-	NODE_EDIT(0)->description.feature_level = FEATURE_PROXY_FRONT;
 	(void)deliver();
 	assert_true(got[0].enabled && !got[0].draining &&
 		    strs_has(&got[0].front.listen, "10.0.0.1"));
@@ -120,17 +116,13 @@ static void the_loser_of_a_conflict_is_served_once_the_owner_is_gone(void **stat
 	assert_string_equal(got[0].routes.v[0].id, SERVICE(1));
 }
 
-static void an_older_node_admits_nobody_to_a_route_that_it_cannot_serve(void **state)
+static void a_named_route_has_its_own_users(void **state)
 {
 	auto_free char *id = route_id_make(SERVICE(0), "ui");
 
 	strmap_set(&SERVICE_EDIT(0)->spec.labels, "shoal.http.ui.host", "ui");
 	assert_int_equal(deliver(), 1);
 	assert_string_equal(got[0].routes.v[1].id, id);
-	assert_true(!got[0].routes.v[0].auth && got[0].routes.v[1].auth);
-	NODE_EDIT(0)->description.feature_level = FEATURE_LEVEL;
-	assert_int_equal(deliver(), 1);
-	assert_int_equal(got[0].routes.n, ROUTES + 1);
 	LIST_EACH (r, &got[0].routes)
 		assert_null(r->auth);
 
@@ -179,13 +171,13 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		RIG_TEST(only_selected_nodes_get_the_state),
-		RIG_TEST(a_node_runs_the_proxy_only_with_all_its_settings),
+		RIG_TEST(a_node_gets_the_settings_and_learns_of_its_drain),
 		RIG_TEST(unrelated_changes_send_nothing),
 		RIG_TEST(certificates_and_challenges_come_and_go),
 		RIG_TEST(a_route_follows_its_secret),
 		RIG_TEST(the_loser_of_a_conflict_is_served_once_the_owner_is_gone),
 		RIG_TEST(an_update_shows_one_version_of_the_store),
-		RIG_TEST(an_older_node_admits_nobody_to_a_route_that_it_cannot_serve),
+		RIG_TEST(a_named_route_has_its_own_users),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -20,7 +20,8 @@ static unsigned asked(void)
 static void trust_report(unsigned i, const char *roots)
 {
 	uint8_t digest[SHA256_LEN];
-	const struct session_open open = {.description.trust = {digest, sizeof digest}};
+	const struct session_open open = {
+		.description = {.trust = {digest, sizeof digest}, .feature_level = FEATURE_LEVEL}};
 
 	trust_digest_of(roots, "", digest);
 	agent_say(&agents[i], SESSION_DESCRIBE, &session_open_table, &open);
@@ -42,7 +43,7 @@ static void nodes_renew_in_batches(void **state)
 	for (unsigned i = 0; i < n_agents; i++)
 		agent_open(i, 0);
 	agents[WORKERS].stream.peer.role = CERT_ROLE_MANAGER;
-	for (unsigned i = 0; i <= WORKERS; i++) /* the last agent is too old to report its trust */
+	for (unsigned i = 0; i <= WORKERS; i++) /* the last agent does not report its trust */
 		trust_report(i, "old");
 	turns(1000);
 	assert_int_equal(asked(), LIMIT_RENEWALS + 1);

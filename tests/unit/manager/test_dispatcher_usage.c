@@ -6,14 +6,6 @@
 #include "base/limits/network/tunnel.h"
 #include "model/wire/usage.h"
 
-/* Agent 1 runs a release that knows no usage reports. */
-static int usage_swarm(void **state)
-{
-	(void)small_swarm(state);
-	agents[0].stream.peer.features = agents[2].stream.peer.features = STREAM_FEATURE_USAGE;
-	return 0;
-}
-
 static void request_await(unsigned agent)
 {
 	unsigned before = agents[agent].usage_requests;
@@ -54,17 +46,14 @@ static void every_manager_gets_a_report_once(void **state)
 	assert_memory(2, 6);
 }
 
-static void an_older_agent_is_not_asked(void **state)
+static void an_agent_is_asked_once_in_each_period(void **state)
 {
 	turns(3 * LIMIT_USAGE_PERIOD_MS);
 	assert_in_range(agents[0].usage_requests, 2, 4);
-	assert_int_equal(agents[1].usage_requests, 0);
 }
 
 static void a_report_that_was_not_requested_is_ignored(void **state)
 {
-	report(0, NULL, 4);
-	assert_memory(0, 0);
 	request_await(0);
 	report(0, NULL, 5);
 	report(0, NULL, 6);
@@ -132,7 +121,6 @@ static void tunnels_start(unsigned nodes)
 	rig_start(nodes);
 	commit();
 	agent_open(0, 0);
-	agents[0].stream.peer.features = STREAM_FEATURE_USAGE;
 	agents[0].usage = targets_take;
 	target_lists = 0;
 }
@@ -223,13 +211,13 @@ static void a_failed_target_stays_and_is_alive_only_if_it_reports(void **state)
 }
 
 #define TUNNEL_TEST(f) cmocka_unit_test_teardown(f, tunnels_end)
-#define USAGE_TEST(f) cmocka_unit_test_setup_teardown(f, usage_swarm, small_swarm_end)
+#define USAGE_TEST(f) cmocka_unit_test_setup_teardown(f, small_swarm, small_swarm_end)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		USAGE_TEST(every_manager_gets_a_report_once),
-		USAGE_TEST(an_older_agent_is_not_asked),
+		USAGE_TEST(an_agent_is_asked_once_in_each_period),
 		USAGE_TEST(a_report_that_was_not_requested_is_ignored),
 		USAGE_TEST(a_report_expires),
 		USAGE_TEST(a_node_cannot_report_for_another),

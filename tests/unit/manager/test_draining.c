@@ -115,15 +115,12 @@ static void a_task_does_not_wait_for_its_own_node_for_ever(void **state)
 	told_within(1, AGAIN_MS);
 }
 
-static void down_and_old_nodes_are_not_waited_for(void **state)
+static void a_node_that_is_down_is_not_waited_for(void **state)
 {
-	agents[1].slow = agents[2].slow = true;
+	agents[1].slow = true;
 	NODE_EDIT(1)->status.state = NODE_DOWN;
-	NODE_EDIT(2)->description.feature_level = FEATURE_REMOVED_NODES;
 	stop(0);
 	settles(0);
-	stop(2); /* other nodes still route to an old node's task */
-	settles(2);
 	stop(1);
 	told_within(1, 0);
 }
@@ -236,7 +233,7 @@ int main(void)
 		SWARM_TEST(a_silent_node_is_waited_for_once),
 		SWARM_TEST(a_silent_node_is_waited_for_by_its_own_tasks),
 		SWARM_TEST(a_task_does_not_wait_for_its_own_node_for_ever),
-		SWARM_TEST(down_and_old_nodes_are_not_waited_for),
+		SWARM_TEST(a_node_that_is_down_is_not_waited_for),
 		SWARM_TEST(a_node_between_two_managers_is_waited_for),
 		SWARM_TEST(the_next_manager_holds_the_task_too),
 		SWARM_TEST(lost_notes_are_asked_for_again),

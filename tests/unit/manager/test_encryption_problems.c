@@ -68,7 +68,7 @@ static void the_switch_waits_until_all_nodes_are_upgraded(void **state)
 {
 	struct node *n = node_edit(3);
 
-	n->description.feature_level = FEATURE_ENCRYPT_ALL;
+	n->description.feature_level = FEATURE_LEVEL_MIN;
 	controllers_update(c, n);
 	address_set(1, "2001:db8::1");
 	leader_check();

@@ -46,7 +46,7 @@ static void assert_refused(int rc, const char *why)
 	assert_contains(failure.msg, "cannot turn on encryption, and nothing was changed: ");
 	assert_contains(failure.msg, why);
 	assert_false(cluster()->encrypted || cluster()->encryption_test ||
-		     cluster()->plain_accepted || cluster()->feature_level);
+		     cluster()->plain_accepted);
 }
 
 static void the_switch_ends_when_every_node_has_confirmed(void **state)
@@ -60,7 +60,6 @@ static void the_switch_ends_when_every_node_has_confirmed(void **state)
 	node_report(3, ALL, 1u << 2, NULL); /* one node's report is enough for a pair */
 	assert_int_equal(pass(1), -EINPROGRESS);
 	assert_true(cluster()->encrypted && !cluster()->encryption_test);
-	assert_int_equal(cluster()->feature_level, FEATURE_ENCRYPT_ALL);
 	node_report(1, 0, 0, NULL);
 	node_report(2, 0, 0, NULL);
 	assert_int_equal(pass(PHASE_MS - 1), -EINPROGRESS);
@@ -116,13 +115,8 @@ static void a_pair_that_can_never_pass_is_refused_at_once(void **state)
 	}
 }
 
-static void a_node_that_is_down_old_unable_or_silent_is_named(void **state)
+static void a_node_that_is_down_unable_or_silent_is_named(void **state)
 {
-	struct node *n = node_edit(3);
-
-	n->description.feature_level = FEATURE_ENCRYPT_ALL - 1;
-	controllers_update(c, n);
-	assert_refused(begin(true), "n3 runs an older release of Shoal: run `shoal node upgrade`");
 	node_state(c, "n3", NODE_DOWN);
 	assert_refused(begin(true), "n3 is down, and cannot be tested");
 	controllers_delete(c, KIND_NODE, "n3");
@@ -212,15 +206,12 @@ static void an_abandoned_test_has_keys_and_ends_by_itself(void **state)
 	assert_false(cluster()->encryption_test || cluster()->encrypted);
 }
 
-static void an_encrypted_swarm_rotates_its_keys_and_refuses_old_nodes(void **state)
+static void an_encrypted_swarm_rotates_its_keys(void **state)
 {
-	assert_int_equal(node_policy_level_check(c->store, FEATURE_ENCRYPT_ALL - 1, NULL), 0);
 	swarm_encrypt();
 	(void)controllers_settle(c);
 	controllers_pass(c, 13 * 3600 * NS_PER_SEC);
 	assert_int_equal(cluster()->overlay_keys.v[cluster()->overlay_keys.n - 1].epoch, 2);
-	assert_int_equal(node_policy_level_check(c->store, FEATURE_ENCRYPT_ALL, NULL), 0);
-	assert_int_equal(node_policy_level_check(c->store, FEATURE_ENCRYPT_ALL - 1, NULL), -EINVAL);
 }
 
 static void turning_it_off_does_not_wait_for_a_node_that_is_down(void **state)
@@ -330,12 +321,12 @@ int main(void)
 		SWARM_TEST(a_blocked_node_is_named_with_its_port_at_the_deadline),
 		SWARM_TEST(a_pair_that_loses_large_packets_is_refused),
 		SWARM_TEST(a_pair_that_can_never_pass_is_refused_at_once),
-		SWARM_TEST(a_node_that_is_down_old_unable_or_silent_is_named),
+		SWARM_TEST(a_node_that_is_down_unable_or_silent_is_named),
 		SWARM_TEST(a_swarm_with_too_many_pairs_is_refused),
 		SWARM_TEST(the_leader_refuses_the_setting_if_a_new_node_is_untested),
 		SWARM_TEST(a_new_leader_restarts_the_time_up_to_a_limit),
 		SWARM_TEST(an_abandoned_test_has_keys_and_ends_by_itself),
-		SWARM_TEST(an_encrypted_swarm_rotates_its_keys_and_refuses_old_nodes),
+		SWARM_TEST(an_encrypted_swarm_rotates_its_keys),
 		SWARM_TEST(turning_it_off_does_not_wait_for_a_node_that_is_down),
 		SWARM_TEST(the_setting_is_a_write_in_the_inventory_and_a_test_is_not),
 		SWARM_TEST(the_result_is_true_under_lost_requests_elections_and_joins),

@@ -252,14 +252,6 @@ static void settings_are_limited(void **state)
 	}
 }
 
-static void settings_need_their_feature_level(void **state)
-{
-	level_set(FEATURE_FOLLOW_SETUP - 1);
-	assert_int_equal(follow("ci", URL ",'Variables':{'A':'1'}"), -EINVAL);
-	assert_done(follow("ci", URL ",'Expires':'never'"));
-	assert_int_equal(change("ci", "'Prune':true"), -EINVAL);
-}
-
 static void an_update_keeps_the_other_settings(void **state)
 {
 	assert_done(secret_set("ci", "shop_a", "me:pw"));
@@ -451,7 +443,6 @@ int main(void)
 		cmocka_unit_test(the_value_of_a_secret_variable_is_no_template),
 		STACK_TEST(invalid_settings_are_refused_without_quoting_a_value),
 		STACK_TEST(settings_are_limited),
-		STACK_TEST(settings_need_their_feature_level),
 		STACK_TEST(an_update_keeps_the_other_settings),
 		STACK_TEST(nothing_brings_back_a_commit_that_was_rolled_back),
 		STACK_TEST(a_longer_life_needs_no_commit),

@@ -46,14 +46,6 @@ static void object_put(struct object *o)
 	changes_done(&changes);
 }
 
-static void level_set(uint32_t level)
-{
-	struct node *n = object_clone(&store_node(store, "self")->o);
-
-	n->description.feature_level = level;
-	object_put(&n->o);
-}
-
 static void enable(const char *id)
 {
 	static uint8_t key[32];
@@ -67,7 +59,6 @@ static void enable(const char *id)
 static int setup(void **state)
 {
 	store = with_cluster();
-	level_set(FEATURE_LEVEL);
 	enable("first");
 	return 0;
 }
@@ -265,14 +256,6 @@ static void a_failure_is_a_problem_and_is_retried_until_the_image_is_not_needed(
 	assert_int_equal(problems(), 0);
 }
 
-static void nothing_is_saved_until_all_managers_are_upgraded(void **state)
-{
-	level_set(FEATURE_IMAGE_BACKUPS - 1);
-	PIN(service_add("web", "web"), 1, .tagged_ns = 1);
-	assert_int_equal(next_due(), INT64_MAX);
-	assert_null(image_backups_for_state(store, NULL, NULL));
-}
-
 static const struct image_backup *record_of(unsigned n)
 {
 	return image_backup_find(store_repository(store)->images, ID(n));
@@ -385,7 +368,6 @@ int main(void)
 		CASE(a_deployment_saves_its_image_after_a_delay_and_then_the_state),
 		CASE(an_image_is_saved_again_if_a_complete_listing_or_a_new_repository_lacks_it),
 		CASE(a_failure_is_a_problem_and_is_retried_until_the_image_is_not_needed),
-		CASE(nothing_is_saved_until_all_managers_are_upgraded),
 		CASE(a_state_keeps_the_images_that_were_saved_while_it_ran),
 		CASE(a_state_waits_for_other_new_images_but_not_for_their_retries),
 		CASE(images_beyond_the_limit_are_a_problem),

@@ -73,21 +73,15 @@ static void every_label_with_a_level_is_refused_below_it(void **state)
 
 static void newer_members_are_refused(void **state)
 {
-	struct cluster_spec cluster = {.orchestration.progress_deadline = &(int64_t){1}};
+	struct cluster_spec cluster = {.standby = &(struct standby_defaults){0}};
 
-	assert_needs(FEATURE_DEPLOYMENTS, (struct control_request){.cluster = &cluster},
-		     "the progress deadline");
-	assert_needs(FEATURE_KEY_ROTATION, (struct control_request){.rotate_unlock_key = true},
-		     "unlock key");
-	assert_needs(FEATURE_SAFE_UPDATES,
-		     (struct control_request){.drain_order = DRAIN_ORDER_START_FIRST}, "a drain");
-	assert_needs(FEATURE_SAFE_UPDATES,
-		     (struct control_request){
-			     .stack = &(struct stack_request){.rollback_on_failure = true}},
-		     "a rollback on failure");
+	assert_needs(FEATURE_DATA_DEFAULTS, (struct control_request){.cluster = &cluster},
+		     STANDBY_DEFAULT_FEATURE);
+	assert_needs(FEATURE_SAFE_ACCESS, (struct control_request){.clear_labels = true},
+		     "last label");
 }
 
-static void a_rollback_to_the_last_good_version_falls_back_with_a_warning(void **state)
+static void a_rollback_under_an_older_leader_has_a_warning(void **state)
 {
 	const struct control_request requests[] = {
 		{.rollback = true, .to_good = true},
@@ -96,10 +90,8 @@ static void a_rollback_to_the_last_good_version_falls_back_with_a_warning(void *
 	for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
 		assert_int_equal(check(FEATURE_LEVEL, requests[i]), 0);
 		assert_null(warning);
-		assert_int_equal(check(FEATURE_SAFE_UPDATES, requests[i]), 0);
+		assert_int_equal(check(FEATURE_LEVEL_MIN, requests[i]), 0);
 		assert_non_null(strstr(warning, "values of secrets"));
-		assert_int_equal(check(FEATURE_SAFE_UPDATES - 1, requests[i]), 0);
-		assert_non_null(strstr(warning, "no last good version"));
 	}
 }
 
@@ -108,7 +100,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_label_with_a_level_is_refused_below_it),
 		TEST(newer_members_are_refused),
-		TEST(a_rollback_to_the_last_good_version_falls_back_with_a_warning),
+		TEST(a_rollback_under_an_older_leader_has_a_warning),
 	};
 
 	return RUN_TESTS(tests);

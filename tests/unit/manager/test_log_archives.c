@@ -11,20 +11,11 @@
 static struct controllers *c;
 static struct log_archives *archives;
 
-static void node_level_set(uint32_t level)
-{
-	struct node *n = controllers_edit(c, KIND_NODE, "n1");
-
-	n->description.feature_level = level;
-	controllers_update(c, n);
-}
-
 static int swarm_start(void **state)
 {
 	c = controllers_new(1);
 	archives = log_archives_new(c->store);
 	node_add(c, "n1", 0, 0);
-	node_level_set(FEATURE_LOG_ARCHIVE);
 	return 0;
 }
 
@@ -63,8 +54,6 @@ static void a_node_is_asked_until_its_reports_rule_a_service_out(void **state)
 	assert_false(may_hold(NULL));
 	log_archives_report(archives, "n1", NULL, 0);
 	assert_true(may_hold(WEB));
-	node_level_set(FEATURE_LOG_ARCHIVE - 1);
-	assert_false(may_hold(WEB));
 }
 
 static void a_node_with_too_many_services_is_always_asked(void **state)

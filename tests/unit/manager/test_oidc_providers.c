@@ -7,27 +7,13 @@
 #include "manager/inventory.h"
 #include "manager/rules/oidc_providers.h"
 #include "model/oidc/provider.h"
-#include "model/value/features.h"
+#include "unit/manager/migration_rig.h"
 
 #define ISSUER "https://issuer.test"
 #define RULE(claim) "'Issuer':'" ISSUER "','Role':'read','Claims':['" claim "']"
 #define CLIENT "'ClientID':'shoal','ClientSecret':'one','KeysURL':'https://keys.test/'"
 
 static struct store *store;
-
-static void level_set(uint32_t level)
-{
-	const struct node *old = store_node(store, "self");
-	struct node *n = object_clone(&old->o);
-	struct store_result result;
-	struct changes changes;
-
-	n->description.feature_level = level;
-	changes_init(&changes);
-	changes_update(&changes, &old->o, &n->o, 1);
-	store_apply_changes(store, &changes, &result);
-	changes_done(&changes);
-}
 
 static int rule_clear(const char *name, const char *members, uint32_t cleared)
 {
@@ -90,15 +76,35 @@ static void assert_secret(const char *expected)
 		assert_memory_equal(provider->spec.client_secret.p, expected, strlen(expected));
 }
 
-/* The state is the feature level. Two rules exist, and each has a token. */
+static void provider_move_into_rules(void)
+{
+	const struct oidc_rule *old;
+	struct store_result result;
+	struct changes changes;
+	struct store_walk w;
+
+	changes_init(&changes);
+	for (store_walk_kind(&w, store, KIND_OIDC_RULE); (old = store_walk_next(&w));) {
+		struct oidc_rule rule = *old; /* shallow copy */
+
+		rule.spec = oidc_rule_complete(store, &old->spec);
+		changes_update(&changes, &old->o, object_clone(&rule.o), 1);
+	}
+	changes_delete(&changes, &oidc_provider_stored(store, ISSUER)->o);
+	store_apply_changes(store, &changes, &result);
+	changes_done(&changes);
+}
+
+/* Two rules exist, and each has a token. With a state, they have the form of release 0.3.0. */
 static int setup(void **state)
 {
 	store = with_cluster();
-	level_set((uint32_t)(uintptr_t)*state);
 	assert_ok(rule_set("shop", RULE("groups=shop") "," CLIENT), &last);
 	assert_ok(rule_set("qa", RULE("groups=qa")), &last);
 	sign_in("shop");
 	sign_in("qa");
+	if (*state)
+		provider_move_into_rules();
 	return 0;
 }
 
@@ -176,17 +182,10 @@ static void rules_for_jobs_share_nothing_with_a_provider(void **state)
 	assert_int_equal(rule_set("absent", "'Issuer':'" ISSUER "'"), -EINVAL);
 }
 
-static void the_first_change_after_an_upgrade_moves_the_settings(void **state)
+static void the_migration_moves_the_settings_out_of_the_rules(void **state)
 {
-	assert_int_equal(rule_set("qa", "'Scopes':['groups']"), -EINVAL);
-	assert_non_null(strstr(err_text(&last), "upgrade all managers"));
-	assert_int_equal(rule_named("qa")->spec.client_secret.n, 3); /* for older managers */
-	assert_int_equal(store_count(store, KIND_OIDC_PROVIDER), 0);
-	level_set(FEATURE_OIDC_PROVIDERS);
-	assert_ok(rule_set("qa", ""), &last);
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_SSO);
-	assert_ok(rule_set("qa", "'Scopes':['groups']"), &last);
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_OIDC_PROVIDERS);
+	assert_int_equal(rule_named("qa")->spec.client_secret.n, 3);
+	migration_run(store);
 	assert_int_equal(store_count(store, KIND_OIDC_PROVIDER), 1);
 	assert_int_equal(store_count(store, KIND_TOKEN), 2);
 	assert_int_equal(rule_named("qa")->spec.client_secret.n, 0);
@@ -207,7 +206,6 @@ static void a_stored_list_of_cleared_settings_is_no_change(void **state)
 	changes_update(&changes, &old->o, &rule->o, 1);
 	store_apply_changes(store, &changes, &result);
 	changes_done(&changes);
-	level_set(FEATURE_OIDC_PROVIDERS);
 	assert_ok(rule_set("shop", "'ClientSecret':'two'"), &last);
 	assert_int_equal(store_count(store, KIND_TOKEN), 2);
 }
@@ -220,22 +218,21 @@ static void a_recovery_would_report_a_lost_change_of_the_provider(void **state)
 	assert_int_not_equal(inventory_digest(store), before);
 }
 
-#define AT_LEVEL(f, level) \
-	cmocka_unit_test_prestate_setup_teardown(f, setup, teardown, (void *)(uintptr_t)(level))
-#define AT_BOTH_LEVELS(f) AT_LEVEL(f, FEATURE_SSO), AT_LEVEL(f, FEATURE_OIDC_PROVIDERS)
+#define OLD_FORM(f) cmocka_unit_test_prestate_setup_teardown(f, setup, teardown, &store)
+#define NEW_FORM(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define BOTH_FORMS(f) OLD_FORM(f), NEW_FORM(f)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		AT_BOTH_LEVELS(a_setting_that_is_left_out_is_kept),
-		AT_BOTH_LEVELS(a_change_of_the_provider_revokes_no_token),
-		AT_BOTH_LEVELS(the_order_of_claims_is_no_change),
-		AT_BOTH_LEVELS(a_provider_ends_with_its_last_rule),
-		AT_BOTH_LEVELS(rules_for_jobs_share_nothing_with_a_provider),
-		AT_LEVEL(the_first_change_after_an_upgrade_moves_the_settings, FEATURE_SSO),
-		AT_LEVEL(a_stored_list_of_cleared_settings_is_no_change, FEATURE_SSO),
-		AT_LEVEL(a_recovery_would_report_a_lost_change_of_the_provider,
-			 FEATURE_OIDC_PROVIDERS),
+		BOTH_FORMS(a_setting_that_is_left_out_is_kept),
+		BOTH_FORMS(a_change_of_the_provider_revokes_no_token),
+		BOTH_FORMS(the_order_of_claims_is_no_change),
+		BOTH_FORMS(a_provider_ends_with_its_last_rule),
+		BOTH_FORMS(rules_for_jobs_share_nothing_with_a_provider),
+		OLD_FORM(the_migration_moves_the_settings_out_of_the_rules),
+		OLD_FORM(a_stored_list_of_cleared_settings_is_no_change),
+		NEW_FORM(a_recovery_would_report_a_lost_change_of_the_provider),
 	};
 
 	return RUN_TESTS(tests);

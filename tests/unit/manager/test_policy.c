@@ -384,13 +384,10 @@ static void a_tokens_volumes_get_an_owner(void **state)
 
 	(void)state;
 	rig_up();
-	(void)token_put("ci", ACCESS_DEPLOY, "network=bridge"); /* isolation needs a higher level */
 	forged = service_parse(WITH("one", "shop_x_data"));
 	forged->task.container->mounts.v[0].owner = xstrdup("shop_x");
 	assert_done(deploy_spec("ci", forged));
 	assert_string_equal(owner(), "shop");
-	assert_int_equal(task_spec_feature_level(&service_of("shop_web")->spec.task),
-			 FEATURE_ACCESS);
 
 	template = service_of("shop_web")->template_version;
 	assert_done(deploy(ADMIN, WITH("one", "shop_x_data")));
@@ -401,7 +398,6 @@ static void a_tokens_volumes_get_an_owner(void **state)
 	(void)token_put("granted", ACCESS_DEPLOY, "volume=shop_x_data");
 	assert_done(deploy("granted", WITH("two", "shop_x_data")));
 	assert_string_equal(owner(), "");
-	assert_int_equal(task_spec_feature_level(&service_of("shop_web")->spec.task), 0);
 }
 
 static void a_token_takes_over_without_a_restart(void **state)

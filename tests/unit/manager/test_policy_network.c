@@ -210,65 +210,6 @@ static void a_tokens_redeployment_isolates_if_the_tag_has_moved(void **state)
 	assert_false(is_isolated());
 	tag_check_finish(true);
 	assert_true(is_isolated());
-	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
-}
-
-static void only_a_service_that_ran_on_the_bridge_may_use_older_nodes(void **state)
-{
-	(void)state;
-	rig_up();
-	assert_done(deploy("ci", RUNS("one")));
-	assert_done(deploy("ci", RUNS("two")));
-	assert_int_equal(task_spec_feature_level(&current_template()->spec),
-			 FEATURE_ISOLATED_TASKS);
-	assert_done(deploy("ci", ON("shop_net")));
-	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
-
-	assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
-	assert_done(deploy("ci", ON("shop_net")));
-	assert_done(deploy("ci", RUNS("one")));
-	assert_int_equal(task_spec_feature_level(&current_template()->spec),
-			 FEATURE_ISOLATED_TASKS);
-
-	assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
-	assert_done(deploy(ADMIN, RUNS("one")));
-	assert_done(deploy("ci", ON("shop_net")));
-	assert_done(roll_back("ci"));
-	assert_true(is_isolated());
-	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
-	assert_done(deploy("ci", RUNS("two")));
-	assert_done(deploy(ADMIN, RUNS("three")));
-	assert_true(is_isolated());
-	assert_int_equal(task_spec_feature_level(&current_template()->spec), 0);
-}
-
-static void manager_put(uint32_t level)
-{
-	struct node *n = object_new(KIND_NODE, "self", 1);
-
-	n->spec.role = ROLE_MANAGER;
-	n->description.feature_level = level;
-	put(store_get(store, KIND_NODE, "self"), &n->o);
-}
-
-static void an_older_manager_delays_isolation_but_no_deployment(void **state)
-{
-	struct cluster *cluster;
-
-	(void)state;
-	rig_up();
-	cluster = object_clone(&store_cluster(store)->o);
-	cluster->feature_level = FEATURE_ACCESS;
-	put(&store_cluster(store)->o, &cluster->o);
-	manager_put(FEATURE_ACCESS);
-	assert_done(deploy("ci", RUNS("one")));
-	assert_false(is_isolated());
-	assert_non_null(strstr(last_warning, "join the network bridge"));
-
-	manager_put(FEATURE_LEVEL);
-	assert_done(deploy("ci", RUNS("two")));
-	assert_true(is_isolated());
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_ISOLATED_TASKS);
 }
 
 int main(void)
@@ -280,8 +221,6 @@ int main(void)
 		TEST(only_a_grant_or_an_admin_gives_the_default_bridge),
 		TEST(isolation_begins_with_a_tokens_first_change_of_the_tasks),
 		TEST(a_tokens_redeployment_isolates_if_the_tag_has_moved),
-		TEST(only_a_service_that_ran_on_the_bridge_may_use_older_nodes),
-		TEST(an_older_manager_delays_isolation_but_no_deployment),
 	};
 
 	return RUN_TESTS_WITH(tests, NULL, rig_down);

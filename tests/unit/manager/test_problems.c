@@ -233,20 +233,20 @@ static void a_drained_task_without_a_replacement_is_listed(void **state)
 	assert_running(c, "web", 2);
 }
 
-static void a_probe_on_a_node_that_ignores_it_is_listed(void **state)
+static void a_setting_on_a_node_that_ignores_it_is_listed(void **state)
 {
 	struct service *s = service_make(c, "web", 2);
 	struct node *n = controllers_edit(c, KIND_NODE, "n1");
 
-	n->description.feature_level = FEATURE_PROBES;
+	n->description.feature_level = FEATURE_LEVEL;
 	controllers_update(c, n);
 	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
-	strmap_set(&s->spec.task.container->labels, READY_TCP_LABEL, "80");
+	strmap_set(&s->spec.task.container->labels, ATTACHED_LABEL, "true");
 	service_add(c, s);
 	controllers_pass(c, SLOW);
 	assert_string_equal(found(), "");
 	n = controllers_edit(c, KIND_NODE, "n1");
-	n->description.feature_level = FEATURE_PROBES - 1;
+	n->description.feature_level = FEATURE_LEVEL_MIN;
 	controllers_update(c, n);
 	assert_string_equal(found(), "setting-ignored:");
 }
@@ -544,26 +544,23 @@ static void route_add(const char *name, const char *host)
 static void proxy_start(void)
 {
 	struct swarm_proxy *p = object_new(KIND_PROXY, PROXY_ID, c->now);
-	struct node *n = controllers_edit(c, KIND_NODE, "n1");
 
-	n->description.feature_level = FEATURE_PROXY;
-	controllers_update(c, n);
 	p->spec.enabled = true;
 	object_add(&p->o);
 }
 
 static void a_route_needs_the_proxy_valid_labels_and_a_node(void **state)
 {
-	struct node *n;
+	struct swarm_proxy *p;
 
 	route_add("web", "not a name");
 	assert_string_equal(found(), "proxy-disabled:");
 	proxy_start();
 	assert_string_equal(found(), "!route-invalid:");
-	n = controllers_edit(c, KIND_NODE, "n1");
-	n->description.feature_level = FEATURE_PROXY - 1;
-	controllers_update(c, n);
-	assert_string_equal(found(), "!proxy-no-node: !route-invalid: proxy-unsupported:");
+	p = controllers_edit(c, KIND_PROXY, PROXY_ID);
+	strs_add(&p->spec.constraints, "node.id==none");
+	controllers_update(c, p);
+	assert_string_equal(found(), "!proxy-no-node: !route-invalid:");
 }
 
 static void a_failed_certificate_is_listed_long_before_it_expires(void **state)
@@ -661,7 +658,7 @@ int main(void)
 		CASE(an_unready_task_is_found_despite_full_counts),
 		CASE(a_task_on_a_lost_node_does_not_count),
 		CASE(a_drained_task_without_a_replacement_is_listed),
-		CASE(a_probe_on_a_node_that_ignores_it_is_listed),
+		CASE(a_setting_on_a_node_that_ignores_it_is_listed),
 		CASE(jobs_fail_when_no_attempt_is_left),
 		CASE(a_global_service_needs_a_node),
 		CASE(a_certificate_is_a_problem_in_its_last_tenth),

@@ -605,15 +605,6 @@ static void new_tasks_get_the_defaults_and_the_permitted_nodes(void **state)
 	assert_int_equal(running("shop_db") + running("shop_agent"), 3);
 }
 
-static void an_older_node_gets_no_task_with_defaults(void **state)
-{
-	node_add(c, "old", CPU, GIB);
-	quota_set(c, "shop", .default_pids = 10);
-	admitted(create(c, service_make(c, "shop_web", 6)));
-	assert_int_equal(running("shop_web"), 6);
-	assert_int_equal(store_node_task_count(c->store, "old"), 0);
-}
-
 static void random_requests_never_exceed_the_totals(void **state)
 {
 	static const char *const names[] = {"pr-1_a", "pr-1_b", "pr-2_a"};
@@ -715,7 +706,6 @@ int main(void)
 		CASE(a_deployment_takes_back_autoscaled_replicas),
 		CASE(a_deployment_takes_no_replica_from_another_stack),
 		CASE(new_tasks_get_the_defaults_and_the_permitted_nodes),
-		CASE(an_older_node_gets_no_task_with_defaults),
 		CASE(random_requests_never_exceed_the_totals),
 		CASE(invalid_quotas_are_refused),
 	};

@@ -58,14 +58,6 @@ static void volume_report(const char *node, const char *name)
 	controllers_update(c, n);
 }
 
-static void node_downgrade(const char *node)
-{
-	struct node *n = controllers_edit(c, KIND_NODE, node);
-
-	n->description.feature_level = FEATURE_KEPT_RESTORE - 1;
-	controllers_update(c, n);
-}
-
 /* Returns whether the node's ORDER_INSTALL waits for a lease. */
 static bool installation_awaits_lease(const char *node)
 {
@@ -138,24 +130,6 @@ static void a_failed_or_cancelled_copy_leaves_the_task_running(void **state)
 	assert_ok(request(CONTROL_SLOT_CANCEL, NULL), &last);
 	assert_failed("cancelled", "n1");
 	assert_string_equal(task_in(c, db()->o.id, 1)->o.id, task);
-}
-
-static void an_older_node_or_leader_gets_no_kept_restore(void **state)
-{
-	const struct control_request r = kept_request(KEPT, "n3");
-	struct cluster *cluster;
-	const char *warning;
-
-	swarm_start(NULL);
-	node_downgrade("n2");
-	assert_refused(ask(kept_request(KEPT, "n2")), "cannot restore a kept volume; upgrade it");
-	cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
-	cluster->feature_level = FEATURE_KEPT_RESTORE - 1;
-	controllers_update(c, cluster);
-	assert_refused(leader_level_check(c->store, "n2", &r, &warning, &last),
-		       "restoring a kept volume requires a newer version");
-	assert_ok(ask(r), &last);
-	assert_int_equal(store_cluster(c->store)->feature_level, FEATURE_KEPT_RESTORE);
 }
 
 static void a_slot_that_loses_its_new_node_is_told_of_kept_volumes(void **state)
@@ -271,7 +245,6 @@ int main(void)
 		SWARM_TEST(a_name_on_two_nodes_needs_a_choice),
 		SWARM_TEST(only_a_kept_copy_of_the_slots_own_volumes_is_accepted),
 		SWARM_TEST(a_failed_or_cancelled_copy_leaves_the_task_running),
-		SWARM_TEST(an_older_node_or_leader_gets_no_kept_restore),
 		SWARM_TEST(a_slot_that_loses_its_new_node_is_told_of_kept_volumes),
 		SWARM_TEST(every_recovery_says_what_it_loses),
 		SWARM_TEST(a_node_that_is_down_may_have_a_second_writer),

@@ -2,6 +2,7 @@
  * Tests of the backup repository's requests, the schedule of its maintenance, and the plan of a
  * rebuild.
  */
+#include "model/swarm/object_migrate.h"
 #include "unit/manager/control_rig.h"
 
 #include "base/clock.h"
@@ -162,7 +163,7 @@ static void older_leader_record(int64_t ended, const char *error)
 
 	r->prune.ended = ended;
 	str_set(&r->prune.error, error);
-	object_put(&r->o);
+	object_put(object_migrate(&r->o));
 }
 
 static void a_message_counts_only_if_its_attempt_has_no_code(void **state)
@@ -194,7 +195,7 @@ static void the_code_of_a_lock_survives_a_correction_of_the_clock(void **state)
 
 	(void)table_times_rewind(&repository_run_table, &run, 3000, 500);
 	assert_int_equal(run.ended, 3500);
-	assert_int_equal(repository_run_error(&run), REPOSITORY_ERROR_LOCKED);
+	assert_int_equal(run.code_ended, run.ended);
 }
 
 static void runs_that_are_dated_in_the_future_are_repeated_at_once(void **state)

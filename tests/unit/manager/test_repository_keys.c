@@ -68,24 +68,9 @@ static void record(const char *state_error, const char *fault, const char *error
 			 0);
 }
 
-static void manager_level_set(uint32_t level)
-{
-	const struct node *old = store_node(store, "self");
-	struct node *n = object_clone(&old->o);
-	struct store_result result;
-	struct changes changes;
-
-	n->description.feature_level = level;
-	changes_init(&changes);
-	changes_update(&changes, &old->o, &n->o, 1);
-	store_apply_changes(store, &changes, &result);
-	changes_done(&changes);
-}
-
 static int setup(void **state)
 {
 	store = with_cluster();
-	manager_level_set(FEATURE_LEVEL);
 	return ENABLE("first", 1);
 }
 

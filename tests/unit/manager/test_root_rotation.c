@@ -105,17 +105,12 @@ static bool switches(struct store *s)
 	return true;
 }
 
-static void older_nodes_prevent_a_rotation(void **state)
+static void a_rotation_needs_the_current_version(void **state)
 {
 	struct store *s = with_root();
 
-	assert_int_equal(join(s, FEATURE_KEY_ROTATION - 1, store_cluster(s)), 0);
-	assert_int_equal(rotate(s, 0), -EINVAL);
-	assert_non_null(strstr(last.msg, "beta (" WORKER ")"));
-	report(s, WORKER, FEATURE_LEVEL, store_cluster(s));
 	assert_int_equal(rotate(s, 1), -ESTALE);
 	assert_int_equal(rotate(s, 0), 0);
-	assert_int_equal(store_cluster(s)->feature_level, FEATURE_KEY_ROTATION);
 	store_free(s);
 }
 
@@ -126,7 +121,8 @@ static void a_join_needs_the_current_roots(void **state)
 
 	assert_int_equal(rotate(s, 0), 0);
 	assert_int_equal(join(s, FEATURE_LEVEL, before), -ESTALE);
-	assert_int_equal(join(s, FEATURE_KEY_ROTATION - 1, store_cluster(s)), -EINVAL);
+	assert_int_equal(join(s, FEATURE_LEVEL_MIN - 1, store_cluster(s)), -EINVAL);
+	assert_non_null(strstr(last.msg, "node beta runs Shoal before 0.4.0, which is too old"));
 	assert_int_equal(join(s, FEATURE_LEVEL, store_cluster(s)), 0);
 	report(s, "self", FEATURE_LEVEL, store_cluster(s));
 	assert_false(switches(s)); /* the new node has not reported that it stored them */
@@ -175,7 +171,7 @@ static void removed_nodes_outlast_external_certificates(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(older_nodes_prevent_a_rotation),
+		cmocka_unit_test(a_rotation_needs_the_current_version),
 		cmocka_unit_test(a_join_needs_the_current_roots),
 		cmocka_unit_test(the_switch_waits_for_every_node),
 		cmocka_unit_test(removed_nodes_outlast_external_certificates),

@@ -19,14 +19,6 @@ static const struct canary_trial *trial_get(void *arg, const struct service *s, 
 	return usage_canary_trial(usage, s);
 }
 
-static void node_level_set(const char *id, uint32_t level)
-{
-	struct node *n = object_clone(&store_node(c->store, id)->o);
-
-	n->description.feature_level = level;
-	controllers_update(c, n);
-}
-
 static int site_setup(void **state)
 {
 	struct swarm_proxy *proxy = object_new(KIND_PROXY, PROXY_ID, 0);
@@ -34,8 +26,6 @@ static int site_setup(void **state)
 	struct changes batch;
 
 	(void)setup(state);
-	node_level_set("n1", FEATURE_LEVEL);
-	node_level_set("n2", FEATURE_LEVEL);
 	usage = usage_new(c->store);
 	c->canary_trial = trial_get;
 	proxy->spec = (struct proxy_settings){.enabled = true, .http_port = 80, .https_port = 443};
@@ -502,7 +492,7 @@ static void a_failing_route_is_not_hidden_by_a_busier_one(void **state)
 	assert_string_equal(listed("route-failing"), REASON_SERVER_ERRORS);
 }
 
-static void labels_and_nodes_that_serve_nothing_are_problems(void **state)
+static void labels_that_serve_nothing_are_problems(void **state)
 {
 	struct service *s;
 
@@ -511,14 +501,6 @@ static void labels_and_nodes_that_serve_nothing_are_problems(void **state)
 	strmap_set(&s->spec.task.container->labels, "shoal.http.ui.auth", "users");
 	submit(s);
 	assert_string_equal(listed("route-misplaced"), "none");
-	node_level_set("n1", FEATURE_PROXY);
-	assert_string_equal(listed("proxy-unsupported"), "");
-	node_level_set("n1", FEATURE_LEVEL);
-	s = edit("web", NULL);
-	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
-	submit(s);
-	node_level_set("n1", FEATURE_PROXY);
-	assert_string_equal(listed("proxy-unsupported"), "none");
 }
 
 #define SITE_CASE(f) cmocka_unit_test_setup_teardown(f, site_setup, site_teardown)
@@ -549,7 +531,7 @@ int main(void)
 		SITE_CASE(a_failed_port_falls_back_only_for_its_own_host),
 		SITE_CASE(the_fault_of_another_route_does_not_undo_a_removal),
 		SITE_CASE(a_failing_route_is_not_hidden_by_a_busier_one),
-		SITE_CASE(labels_and_nodes_that_serve_nothing_are_problems),
+		SITE_CASE(labels_that_serve_nothing_are_problems),
 	};
 
 	return RUN_TESTS(tests);

@@ -216,25 +216,6 @@ static void removal_covers_every_version(void **state)
 	controllers_free(c);
 }
 
-static void older_managers_prevent_rotation(void **state)
-{
-	struct controllers *c = swarm_with_service();
-	struct cluster *cluster = object_new(KIND_CLUSTER, "swarm", c->now);
-	struct node *n = controllers_edit(c, KIND_NODE, "first");
-	struct changes batch;
-
-	cluster->spec.name = xstrdup("default");
-	changes_init(&batch);
-	changes_create(&batch, &cluster->o);
-	controllers_apply(c, &batch);
-	n->spec.role = ROLE_MANAGER;
-	n->description.feature_level = FEATURE_SECRET_ROTATION - 1;
-	controllers_update(c, n);
-	assert_int_equal(put(c, KIND_SECRET, "key", "two", "true"), -EINVAL);
-	assert_non_null(strstr(last.msg, "upgrade all managers first"));
-	controllers_free(c);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -244,7 +225,6 @@ int main(void)
 		cmocka_unit_test(old_content_stays_while_a_specification_uses_it),
 		cmocka_unit_test(old_content_stays_while_a_task_uses_it),
 		cmocka_unit_test(removal_covers_every_version),
-		cmocka_unit_test(older_managers_prevent_rotation),
 	};
 
 	return RUN_TESTS(tests);

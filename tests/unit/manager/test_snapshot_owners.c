@@ -400,23 +400,6 @@ static void the_leader_requires_both_stacks_and_their_present_lives(void **state
 	assert_true(strs_has(&plan.spared, SNAPSHOT));
 }
 
-static void a_restore_from_another_service_needs_current_nodes(void **state)
-{
-	struct restore_source prod = FROM("prod", "prod_db", 1, TEXT("prod_data"));
-	struct cluster *cluster;
-
-	(void)deploy_as(NULL, "test", "test_db", STRS(TEXT("test_data")));
-	node_put("old", ROLE_WORKER, FEATURE_SLOT_DATA);
-	assert_int_equal(restore(NULL, "old", true, prod), -EINVAL);
-	assert_non_null(strstr(last.msg, "cannot restore with --from"));
-	cluster = object_clone(&store_cluster(store)->o);
-	cluster->feature_level = FEATURE_SLOT_DATA;
-	object_put(&cluster->o);
-	node_put("old", ROLE_MANAGER, FEATURE_SLOT_DATA);
-	assert_int_equal(restore(NULL, "self", true, prod), -EINVAL);
-	assert_non_null(strstr(last.msg, "upgrade all managers"));
-}
-
 /* ---- Rebuilds ---- */
 
 /*
@@ -552,21 +535,12 @@ static void kept_logs_belong_to_those_who_had_the_stack_at_the_removal(void **st
 	assert_int_equal(predecessors(NULL, "app_db"), 0);
 }
 
-static void only_a_stacks_service_leaves_a_record_and_only_with_current_managers(void **state)
+static void only_a_stacks_service_leaves_a_record(void **state)
 {
-	struct cluster *cluster = object_clone(&store_cluster(store)->o);
-
-	cluster->feature_level = FEATURE_KEPT_LOGS - 1;
-	object_put(&cluster->o);
 	free(removed_deploy(NULL, "alone"));
-	(void)plain_deploy("app", "app_web");
-	node_put("old", ROLE_MANAGER, FEATURE_KEPT_LOGS - 1);
-	service_remove("app_web");
 	assert_int_equal(store_count(store, KIND_REMOVED_SERVICE), 0);
-	node_put("old", ROLE_MANAGER, FEATURE_KEPT_LOGS);
 	free(removed_deploy("app", "app_web"));
 	assert_int_equal(store_count(store, KIND_REMOVED_SERVICE), 1);
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_KEPT_LOGS - 1);
 }
 
 static void a_busy_stack_pushes_out_only_its_own_records(void **state)
@@ -606,14 +580,13 @@ int main(void)
 		CASE(retention_removes_an_earlier_life_only_of_the_same_team),
 		CASE(volumes_are_paired_by_name_and_never_by_position),
 		CASE(the_leader_requires_both_stacks_and_their_present_lives),
-		CASE(a_restore_from_another_service_needs_current_nodes),
 		CASE(an_earlier_state_gets_the_data_of_its_time),
 		CASE(after_a_take_over_the_swarms_new_backups_count),
 		CASE(the_newest_state_gets_later_backups_too),
 		CASE(a_state_from_before_the_first_backup_gets_none),
 		CASE(a_recreated_volume_leaves_the_choice_to_the_user),
 		CASE(kept_logs_belong_to_those_who_had_the_stack_at_the_removal),
-		CASE(only_a_stacks_service_leaves_a_record_and_only_with_current_managers),
+		CASE(only_a_stacks_service_leaves_a_record),
 		CASE(a_busy_stack_pushes_out_only_its_own_records),
 	};
 

@@ -76,16 +76,6 @@ static bool is_idle(const char *name)
 	return false;
 }
 
-static void old_manager_add(void)
-{
-	struct node *n = object_new(KIND_NODE, "old", 1);
-
-	n->spec.role = ROLE_MANAGER;
-	n->description.hostname = xstrdup("beta");
-	n->description.feature_level = FEATURE_AMENDMENTS - 1;
-	put(NULL, &n->o);
-}
-
 /* ---- Amendments ---- */
 
 static void a_rollback_undoes_only_the_last_update_of_a_service(void **state)
@@ -401,25 +391,6 @@ static void a_moved_tag_makes_an_unchanged_service_count(void **state)
 
 /* ---- Older managers ---- */
 
-static void with_an_older_manager_all_services_count_and_updates_store_nothing(void **state)
-{
-	old_manager_add();
-	side_pause();
-	assert_history("1:succeeded 2:failed 3:failed");
-	update_succeed("shop_web", "V=4");
-	update_succeed("shop_web", "V=5");
-	assert_int_equal(store_stack(store, "shop")->current, 3);
-}
-
-static void updates_of_services_do_not_prevent_a_downgrade(void **state)
-{
-	side_pause();
-	update_succeed("shop_web", "V=4");
-	update_succeed("shop_web", "V=5");
-	assert_int_equal(store_stack(store, "shop")->current, 4);
-	assert_true(store_cluster(store)->feature_level < FEATURE_AMENDMENTS);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -443,8 +414,6 @@ int main(void)
 		STACK_TEST(an_update_that_waits_for_a_changed_dependency_is_undone_with_it),
 		STACK_TEST(a_rollback_by_hand_does_not_resume_a_service_that_was_paused_before),
 		STACK_TEST(a_moved_tag_makes_an_unchanged_service_count),
-		STACK_TEST(with_an_older_manager_all_services_count_and_updates_store_nothing),
-		STACK_TEST(updates_of_services_do_not_prevent_a_downgrade),
 	};
 
 	return RUN_TESTS(tests);

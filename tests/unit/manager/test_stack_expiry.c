@@ -62,26 +62,6 @@ static void stacks_that_wait_for_nodes_are_limited(void **state)
 	assert_done(expire(backdate()));
 }
 
-static void an_older_node_causes_a_refusal(void **state)
-{
-	struct node *n = object_new(KIND_NODE, "old", 1);
-
-	n->description.hostname = xstrdup("old");
-	n->description.feature_level = FEATURE_EXPIRY - 1;
-	n->status.state = NODE_READY;
-	assert_int_equal(
-		node_transfer_check(n, &(struct transfer_request){.kind = TRANSFER_FORWARD}, &last),
-		-ENOSYS);
-	put(NULL, &n->o);
-	assert_int_equal(deploy_for(10, true), -EINVAL);
-	assert_non_null(strstr(last.msg, "node old runs an older version"));
-	level_set(FEATURE_EXPIRY - 1);
-	assert_int_equal(deploy_for(10, false), -EINVAL);
-	assert_non_null(strstr(last.msg, STACK_EXPIRY_FEATURE));
-	level_set(FEATURE_EXPIRY);
-	assert_done(deploy_for(10, false));
-}
-
 /* Expires the stack while a service outside it mounts `source`. Returns the nodes' order or NULL.
  */
 static const struct slot_data *expire_beside(const char *source, unsigned replicas)
@@ -125,7 +105,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STACK_TEST(a_removal_is_valid_only_for_the_due_expiry_that_was_read),
 		STACK_TEST(stacks_that_wait_for_nodes_are_limited),
-		STACK_TEST(an_older_node_causes_a_refusal),
 		STACK_TEST(volumes_that_others_mount_through_placeholders_are_spared),
 		STACK_TEST(no_volume_is_deleted_if_the_spared_ones_exceed_the_limit),
 	};

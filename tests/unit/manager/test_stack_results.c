@@ -59,7 +59,6 @@ static void the_last_good_version_outlasts_any_number_of_failures(void **state)
 	for (unsigned i = 2; i <= 2 * LIMIT_STACK_VERSIONS; i++)
 		release(i, DEPLOYMENT_FAILED);
 	assert_int_equal(store_count(store, KIND_STACK_VERSION), LIMIT_STACK_VERSIONS);
-	assert_int_equal(store_cluster(store)->feature_level, FEATURE_SAFE_UPDATES);
 	assert_fails(restore("ci", 5), -ENOENT, "and the last good one");
 	assert_done(restore("ci", 0));
 	assert_string_equal(web()->env.v[0], "V=1");
@@ -293,23 +292,6 @@ static void a_rollback_on_failure_undoes_only_its_own_deployment_once(void **sta
 	assert_fails(guard_fire("ci", RECORD_INDEX), -ENOENT, "another client");
 }
 
-static void a_rollback_on_failure_needs_its_feature_level(void **state)
-{
-	struct node *n = object_new(KIND_NODE, "old", 1);
-
-	n->spec.role = ROLE_MANAGER;
-	n->description.hostname = xstrdup("beta");
-	n->description.feature_level = FEATURE_SAFE_UPDATES - 1;
-	put(NULL, &n->o);
-	release(1, DEPLOYMENT_SUCCEEDED);
-	for (unsigned i = 2; i <= LIMIT_STACK_VERSIONS + 1; i++)
-		release(i, DEPLOYMENT_FAILED);
-	assert_null(stack_version_find(store, "shop", 1)); /* it would not expect a gap */
-	add("web", "");
-	request.rollback_on_failure = true;
-	assert_fails(apply("ci"), -EINVAL, CONTROL_GUARD_FEATURE);
-}
-
 static int source_deploy(const char *source, const char *members)
 {
 	add("web", members);
@@ -369,7 +351,6 @@ int main(void)
 		STACK_TEST(a_rollback_runs_no_job_but_the_next_deployment_does),
 		STACK_TEST(a_failed_update_of_a_job_is_no_good_version_after_the_next),
 		STACK_TEST(a_rollback_on_failure_undoes_only_its_own_deployment_once),
-		STACK_TEST(a_rollback_on_failure_needs_its_feature_level),
 		STACK_TEST(a_rejected_digest_stays_out_until_the_tag_moves),
 		STACK_TEST(rejected_builds_are_forgotten_when_the_tag_moves),
 	};

@@ -89,31 +89,29 @@ static int teardown(void **state)
 	return uv_loop_close(&loop);
 }
 
-static struct stream *accept_with(uint64_t features)
+static struct stream *accepted(void)
 {
 	struct stream *s = stream_add("m2", "A", STREAM_RAFT);
 
-	s->peer.features = features;
 	raft_link_accept(raft_link, s, &s->peer);
 	return s;
 }
 
 static void an_invalid_frame_closes_its_stream(void **state)
 {
-	stream_receives(accept_with(0), 9, "a", 1);
-	assert_events("close m2 EPROTO");
-	stream_receives(accept_with(0), MARK, "\xff", 1);
-	assert_events("close m2 EBADMSG");
+	stream_receives(accepted(), 9, "a", 1);
+	assert_events("send 2 to m2; close m2 EPROTO");
+	stream_receives(accepted(), MARK, "\xff", 1);
+	assert_events("send 2 to m2; close m2 EBADMSG");
 	receive_status = -EINVAL;
-	stream_receives(accept_with(0), MESSAGE, "a", 1);
-	assert_events("a from m2; close m2 EINVAL");
+	stream_receives(accepted(), MESSAGE, "a", 1);
+	assert_events("send 2 to m2; a from m2; close m2 EINVAL");
 }
 
 static void only_the_mark_on_a_dialled_stream_has_the_log_position(void **state)
 {
-	struct stream *in = accept_with(STREAM_FEATURE_ROLLBACK_MARKS);
+	struct stream *in = accepted();
 
-	streams->peer.features = STREAM_FEATURE_ROLLBACK_MARKS;
 	stream_opens(streams);
 	raft_link_notify(raft_link);
 	assert_events("send 2 to m2; send 2 to m2; send 2 to m2");
@@ -126,12 +124,12 @@ static void rejecting_an_old_copy_is_not_taken_for_being_rejected(void **state)
 {
 	const struct err *why;
 
-	stream_ends(accept_with(0), -ESTALE);
-	assert_events("outdated");
+	stream_ends(accepted(), -ESTALE);
+	assert_events("send 2 to m2; outdated");
 	receive_status = -ESTALE;
-	stream_receives(accept_with(0), MARK, "", 0);
+	stream_receives(accepted(), MARK, "", 0);
 	stream_ends(stream_last(), -ESTALE);
-	assert_events("mark of term 0; close m2 ESTALE");
+	assert_events("send 2 to m2; mark of term 0; close m2 ESTALE");
 	assert_null(raft_link_lost(raft_link, NULL, &why));
 	stream_ends(streams, -EACCES);
 	assert_events("refused by m2");

@@ -73,8 +73,6 @@ static void a_refusal_is_reported_with_its_reason(void **state)
 	} cases[] = {
 		{{.generation = {.number = 1}}, NULL},
 		{{.generation = {.number = 2, .id = TEXT("own")}}, NULL},
-		{{.generation = {.number = 2, .id = TEXT("other")}}, "another recovery"},
-		{{.generation = {.number = 3, .id = TEXT("other")}}, "another recovery"},
 		{{.generation = {.number = 3}, .refusal = TEXT("its reason")}, "its reason"},
 		{{.removed = true}, "this manager was removed"},
 	};

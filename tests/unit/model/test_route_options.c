@@ -33,9 +33,8 @@ static int only_label(const char *name, const char *value)
 static void options_are_parsed(void **state)
 {
 	assert_ok(only_label(HTTP_COMPRESS_LABEL, "false"), &e);
-	assert_false(route_options_are_used(&route.options));
+	assert_false(route.options.compress);
 	assert_ok(label_add(HEADER "X-Frame-Options", "DENY"), &e);
-	assert_true(route_options_are_used(&route.options));
 	assert_true(label_is_active(label_find(HEADER "X-Frame-Options"), &labels));
 	assert_ok(label_add(HTTP_RATE_LABEL, "600/m"), &e);
 	assert_string_equal(strmap_get(&route.options.headers, "x-frame-options"), "DENY");

@@ -1,7 +1,8 @@
 /*
- * Tests of model/swarm/status_codes.h: a code decides whatever its message says, the messages of
- * earlier releases are understood, and a code that an older daemon left behind is ignored.
+ * Tests of model/swarm/status_codes.h: a code decides whatever its message says. object_migrate()
+ * derives it from the messages of earlier releases, which take precedence over a code beside them.
  */
+#include "model/swarm/object_migrate.h"
 #include "unit/test.h"
 
 #include "base/mem.h"
@@ -40,6 +41,7 @@ static void a_wait_is_known_by_its_code_or_its_released_message(void **state)
 		assert_string_equal(task_reason(&t), waits[i].reason);
 		t.status.wait = TASK_WAIT_NONE;
 		t.status.message = TEXT(waits[i].released);
+		task_status_migrate(&t.status);
 		assert_int_equal(task_wait_of(&t.status), waits[i].wait);
 		assert_string_equal(task_reason(&t), waits[i].reason);
 	}
@@ -54,6 +56,7 @@ static void a_wait_that_an_older_daemon_left_behind_is_ignored(void **state)
 	assert_int_equal(task_wait_of(&s), TASK_WAIT_NONE);
 	s.wait = TASK_WAIT_HEALTH;
 	s.message = TEXT("waiting until it listens");
+	task_status_migrate(&s);
 	assert_int_equal(task_wait_of(&s), TASK_WAIT_LISTENER);
 	s = (struct task_status){.state = TASK_RUNNING, .wait = TASK_WAIT_RELEASE};
 	assert_int_equal(task_wait_of(&s), TASK_WAIT_NONE);
@@ -83,34 +86,40 @@ static void an_exit_is_known_by_its_code_or_its_released_message(void **state)
 	};
 
 	for (uint32_t i = 0; i < ARRAY_LEN(released); i++) {
-		assert_int_equal(exit_cause_of(&(struct task_exit){.err = TEXT(released[i])}), i);
-		assert_int_equal(exit_cause_of(&(struct task_exit){.err = REWORDED, .cause = i}),
-				 i);
+		struct task_exit exits[] = {{.err = TEXT(released[i])},
+					    {.err = REWORDED, .cause = i}};
+		struct local_restarts restarts = {.failures = {exits, ARRAY_LEN(exits)}};
+		struct task t = {.o.kind = KIND_TASK, .status.restarts = &restarts};
+
+		(void)object_migrate(&t.o);
+		assert_true(exits[0].cause == i && exits[1].cause == i);
 	}
-	assert_int_equal(exit_cause_of(&(struct task_exit){0}), EXIT_CAUSE_OTHER);
 }
 
 static void a_node_has_left_until_its_message_is_replaced(void **state)
 {
-	struct node_status s = {0}, copy = {0};
+	struct node n = {.o.kind = KIND_NODE};
+	struct node_status *s = &n.status, copy = {0};
 
-	node_left_set(&s, REWORDED);
-	table_copy(&node_status_table, &copy, &s);
+	node_left_set(s, REWORDED);
+	table_copy(&node_status_table, &copy, s);
 	assert_true(node_has_left(&copy));
-	str_set(&s.message, "heartbeat failure"); /* an older leader keeps the code */
-	assert_false(node_has_left(&s));
-	s.code = 0;
-	str_set(&s.message, "the node has left the swarm");
-	assert_true(node_has_left(&s));
-	s.state = NODE_READY;
-	assert_false(node_has_left(&s));
-	table_done(&node_status_table, &s);
+	str_set(&s->message, "heartbeat failure");
+	assert_false(node_has_left(s));
+	s->code = 0;
+	str_set(&s->message, "the node has left the swarm");
+	(void)object_migrate(&n.o);
+	assert_true(node_has_left(s));
+	s->state = NODE_READY;
+	assert_false(node_has_left(s));
+	table_done(&node_status_table, s);
 	table_done(&node_status_table, &copy);
 }
 
 static void a_run_is_skipped_until_the_decision_is_replaced(void **state)
 {
 	struct job_schedule s = {0};
+	struct service svc = {.o.kind = KIND_SERVICE, .job = &(struct job_status){.schedule = &s}};
 
 	assert_int_equal(schedule_skip_of(&s), SCHEDULE_SKIP_NONE);
 	schedule_skip_set(&s, SCHEDULE_SKIP_OVERLAP, "a");
@@ -119,9 +128,11 @@ static void a_run_is_skipped_until_the_decision_is_replaced(void **state)
 	str_set(&s.decision, "iteration 4 was started");
 	assert_int_equal(schedule_skip_of(&s), SCHEDULE_SKIP_NONE);
 	str_set(&s.decision, "skipped: no manager was available at the scheduled time");
+	(void)object_migrate(&svc.o);
 	assert_int_equal(schedule_skip_of(&s), SCHEDULE_SKIP_MISSED);
 	s.code = 0;
 	str_set(&s.decision, "skipped: iteration 0 is not complete");
+	(void)object_migrate(&svc.o);
 	assert_int_equal(schedule_skip_of(&s), SCHEDULE_SKIP_OVERLAP);
 	table_done(&job_schedule_table, &s);
 }
@@ -146,21 +157,21 @@ static void an_update_names_its_failed_task(void **state)
 	failed_task_expect(NULL, NULL, "none");
 }
 
+static bool migrated_is_automatic(bool flag, const char *message)
+{
+	struct update_status u = {
+		.state = UPDATE_ROLLBACK_STARTED, .automatic = flag, .message = TEXT(message)};
+
+	(void)object_migrate(&(struct service){.o.kind = KIND_SERVICE, .update_status = &u}.o);
+	return u.automatic;
+}
+
 static void a_rollback_is_automatic_by_its_flag_or_its_released_message(void **state)
 {
-	struct update_status u = {.state = UPDATE_ROLLBACK_STARTED, .message = REWORDED};
-
-	assert_false(rollback_is_automatic(&u));
-	u.automatic = true;
-	assert_true(rollback_is_automatic(&u));
-	u.state = UPDATE_ROLLBACK_PAUSED;
-	assert_false(rollback_is_automatic(&u));
-	u = (struct update_status){.state = UPDATE_ROLLBACK_STARTED,
-				   .message = TEXT("update rolled back due to server errors")};
-	assert_true(rollback_is_automatic(&u));
-	u.automatic = true;
-	u.message = TEXT("rollback resumed; waiting: for a node"); /* by an older leader */
-	assert_false(rollback_is_automatic(&u));
+	assert_false(migrated_is_automatic(false, REWORDED));
+	assert_true(migrated_is_automatic(true, REWORDED));
+	assert_true(migrated_is_automatic(false, "update rolled back due to server errors"));
+	assert_false(migrated_is_automatic(true, "rollback resumed; waiting: for a node"));
 }
 
 /* These reach other nodes without a code, and the nodes of every release match them. */

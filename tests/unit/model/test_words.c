@@ -150,27 +150,6 @@ static void test_looking_up_a_label_does_not_pay_for_the_others(void **state)
 	assert_string_equal(out, "a");
 }
 
-static void test_each_form_needs_the_level_that_introduced_it(void **state)
-{
-	static const struct {
-		const char *text;
-		uint32_t level;
-	} cases[] = {
-		{"{{ .Task.Slot }}{{.Service.Labels}}{{.Service.Labels.a:b}}", 0},
-		{"{{index .Service.Labels \"a\"}}", 0},
-		{"{{- if eq (index .Service.Labels \"a\") `b`}}{{.Task.ID}}{{end}}",
-		 FEATURE_TASK_OPTIONS},
-		{"{{if len .Task.ID}}{{end}}", FEATURE_GO_TEMPLATES},
-		{"{{- .Task.Slot}}", FEATURE_GO_TEMPLATES},
-		{"{{.Service.Labels.a | print}}", FEATURE_GO_TEMPLATES},
-		{"{{.Task}}", FEATURE_GO_TEMPLATES},
-		{"{{`a`}}", FEATURE_GO_TEMPLATES},
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		assert_int_equal(template_text_level(cases[i].text), cases[i].level);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -180,7 +159,6 @@ int main(void)
 		cmocka_unit_test(test_the_names_of_a_task_share_its_steps),
 		cmocka_unit_test(test_names_are_cheap_and_printable),
 		cmocka_unit_test(test_looking_up_a_label_does_not_pay_for_the_others),
-		cmocka_unit_test(test_each_form_needs_the_level_that_introduced_it),
 		cmocka_unit_test(test_names_need_their_task_or_node),
 	};
 

@@ -103,7 +103,6 @@ static inline void fake_assign(void *arg, const struct session_assign *a)
 		h->nets_gone++;
 		h->net_version = 0;
 		strs_done(&h->peers);
-		strs_done(&h->secrets);
 	}
 	fake_prune(h, a);
 }
@@ -117,7 +116,7 @@ static inline void fake_describe(void *arg, struct session_open *ret)
 	ret->description.platform.architecture = xstrdup("x86_64");
 	ret->description.resources.nano_cpus = 4000000000LL;
 	ret->description.resources.memory = 8LL << 30;
-	ret->description.feature_level = h->rig->feature_level;
+	ret->description.feature_level = FEATURE_LEVEL;
 }
 
 static inline void fake_connected(void *arg, bool connected)
@@ -148,7 +147,6 @@ static inline int fake_peers(void *arg, const struct session_peers *p)
 	h->deltas += !p->complete;
 	if (p->complete)
 		strs_done(&h->peers);
-	strs_done(&h->secrets);
 	STRS_EACH (id, &p->gone)
 		for (size_t i = 0; i < h->peers.n; i++)
 			if (strcmp(h->peers.v[i], id) == 0) {
@@ -257,6 +255,7 @@ static inline void joining_open(struct stream *s, void *data)
 	struct joining *j = data;
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
+	j->request.feature_level = FEATURE_LEVEL;
 	assert_int_equal(tlv_write(&join_request_table, &j->request, &bytes), 0);
 	assert_int_equal(stream_send_copy(s, JOIN_REQUEST, bytes.p, bytes.len), 0);
 }

@@ -86,7 +86,6 @@ struct rig {
 	char *worker_token, *manager_token;
 	struct host hosts[RIG_HOSTS];
 	struct raft_node_options raft;
-	uint32_t feature_level; /* that the agents report */
 	int64_t heartbeat_ns;
 };
 

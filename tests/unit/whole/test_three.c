@@ -71,7 +71,6 @@ static void test_an_isolated_leader_does_not_report_a_stack_as_unchanged(void **
 	struct rig *r = rig_three();
 	struct host *leader;
 
-	r->feature_level = FEATURE_LEVEL;
 	for (size_t i = 0; i < 3; i++)
 		host_session(&r->hosts[i]);
 	RIG_UNTIL(r, stack_apply(&r->hosts[1]) == 0);

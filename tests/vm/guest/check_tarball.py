@@ -1,6 +1,6 @@
 """
 install.sh under systemd, on the host from which check_package.py has purged Shoal: an installation, upgrades, the
-removal, and the takeovers between the tarball, the package of 0.2.0 and the current package.
+removal, and the takeovers between the tarball and the package.
 """
 
 import contextlib
@@ -98,8 +98,8 @@ def check_the_removal():
     shutil.rmtree(SETTINGS.parent)
 
 
-def check_the_tarball_replaces_the_old_package():
-    install("old.deb")
+def check_the_tarball_replaces_the_package():
+    install("shoal.deb")
     start_web()
     with daemon_replaced_by("/opt/shoal/versions/"):
         install_sh()
@@ -107,14 +107,6 @@ def check_the_tarball_replaces_the_old_package():
 
 
 def check_the_package_replaces_the_tarball():
-    with daemon_replaced_by("/usr/lib/shoal/"):
-        install("shoal.deb")
-    purge()
-
-
-def check_the_package_replaces_the_old_package():
-    install("old.deb")
-    start_web()
     with daemon_replaced_by("/usr/lib/shoal/"):
         install("shoal.deb")
     purge()

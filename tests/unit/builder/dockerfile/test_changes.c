@@ -75,7 +75,7 @@ static void health_checks_have_options(void **state)
 
 static void lines_go_on_and_comments_do_not_count(void **state)
 {
-	becomes("{}", "# USER a\n\nENV A=1 \\\n  B=2\\\n\n  USER x  \r\n",
+	becomes("{}", "# USER a\n\nENV A=1 \\\n\n  B=2\n\n  USER x  \r\n",
 		"{\"User\":\"x\",\"Env\":[\"A=1\",\"B=2\"]}");
 	becomes("{}", "#\\\nUSER x", "{\"User\":\"x\"}");
 	becomes("{}", "USER x\\", "{\"User\":\"x\"}");
@@ -88,21 +88,6 @@ static void words_follow_the_reference(void **state)
 		"{\"Env\":[\"A=1\",\"E=\"],\"Labels\":{\"v\":\"1\",\"w\":\"no\",\"x\":\"yes\","
 		"\"y\":\"e\","
 		"\"z\":\"$A1$A $A$\"}}");
-}
-
-/* A Dockerfile may contain none of these. */
-static void the_syntax_of_earlier_releases_is_accepted(void **state)
-{
-	becomes("{}", "CMD [ 1 ]", "{\"Cmd\":[\"/bin/sh\",\"-c\",\"[ 1 ]\"]}");
-	becomes("{}", "HEALTHCHECK CMD [\"a\", 1]",
-		"{\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"[\\\"a\\\", 1]\"]}}");
-	becomes("{\"Shell\":[\"/x\"]}", "CMD --a", "{\"Cmd\":[\"/x\",\"--a\"],\"Shell\":[\"/x\"]}");
-	becomes("{}", "LABEL --a=b", "{\"Labels\":{\"--a\":\"b\"}}");
-	becomes("{}", "HEALTHCHECK --timeout=1s --timeout=5us --retries=4294967296 NONE",
-		"{\"Healthcheck\":{\"Test\":[\"NONE\"],\"Timeout\":5000,\"Retries\":4294967296}}");
-	becomes("{}", "ENV \"A=b c\" 'D=e=f'", "{\"Env\":[\"A=b c\",\"D=e=f\"]}");
-	becomes("{}", "ENV A=${X:-b c} D='${' E=}", "{\"Env\":[\"A=b c\",\"D=${\",\"E=}\"]}");
-	becomes("{}", "VOLUME [\"/it's\"]", "{\"Volumes\":{\"/it's\":{}}}");
 }
 
 static void refused(const char *change, const char *why)
@@ -121,6 +106,8 @@ static void refused(const char *change, const char *why)
 static void what_makes_no_sense_is_refused(void **state)
 {
 	refused("RUN x", "RUN is not a valid change command");
+	refused("CMD [ 1 ]", "may contain only strings");
+	refused("LABEL --a=b", "unknown LABEL flag");
 	refused("x", "is not a valid change command");
 	refused("USER", "USER requires at least one argument");
 	refused("ENV a", "ENV must have two arguments");
@@ -227,15 +214,10 @@ static void all_words_together_have_a_bound(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(each_instruction_changes_its_part),
-		TEST(health_checks_have_options),
-		TEST(lines_go_on_and_comments_do_not_count),
-		TEST(words_follow_the_reference),
-		TEST(what_makes_no_sense_is_refused),
-		TEST(whatever_is_asked_costs_little),
-		TEST(the_changes_have_a_total_limit),
-		TEST(the_syntax_of_earlier_releases_is_accepted),
-		TEST(all_words_together_have_a_bound),
+		TEST(each_instruction_changes_its_part),     TEST(health_checks_have_options),
+		TEST(lines_go_on_and_comments_do_not_count), TEST(words_follow_the_reference),
+		TEST(what_makes_no_sense_is_refused),        TEST(whatever_is_asked_costs_little),
+		TEST(the_changes_have_a_total_limit),        TEST(all_words_together_have_a_bound),
 	};
 
 	return RUN_TESTS(tests);
