@@ -102,72 +102,6 @@ endfunction()
 set(SHOAL_TEST_OPTIONS -O0 -U_FORTIFY_SOURCE
 	"$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-restrict>")
 
-# The daemon's code is half of its idle memory, so modules are optimized for size if they run rarely,
-# or spend their time in the kernel and in other programs. A name may also be the first words of files.
-# No program unwinds its own stack, so their unwind tables are only in the debugging information.
-set(SHOAL_SMALL_MODULES builder node
-	agent/audit agent/build agent/dns agent/engine agent/git agent/image agent/mover agent/probe
-	agent/proxy agent/share agent/tool agent/unnamed agent/volume
-	agent/container/exec agent/container/files agent/container/logs
-	"agent/container/container_(connect|freeze|lease|orphan|pause|restore|sockets|update|userns)"
-	"agent/container/spec/(cdi|container_devices|device|subordinate_ids)" agent/container/mounts/container_view
-	agent/network/endpoint agent/network/local agent/network/state agent/network/trace
-	"agent/network/network_(load|reconcile|rules|warnings)"
-	"agent/network/overlay/(encryption|keyring|mesh|policy|proxy|target|tunnel|overlay_(check|devices|mtu|reach))"
-	agent/session/data agent/session/measure agent/session/volume_reporter
-	"agent/worker/(task_image|task_volumes|work_history|work_writers)"
-	api/backup api/build api/compose_reader api/host api/images api/metrics api/progress api/registries
-	api/stack api/ui
-	"api/access/(certificates|oidc|people|server_cert|sso|tokens)" "api/audit/(list|stream)"
-	"api/cluster/(backup|encryption|impact|log_search|nodes|plan|proxy|service_history|service_logs)"
-	"api/cluster/(quotas|slots|swarm|task_exec|task_forward)" "api/container/containers_(attach|stats)"
-	base/crypt base/disks base/filesync base/grpc base/libcurl base/nss base/path base/tar
-	base/template base/time
-	"base/http/http_(client|hijack|listen|tunnel)"
-	"main/daemon_(defaults|docker|flags|options|root|tls)"
-	manager/acme manager/ca manager/data manager/impact manager/inventory manager/join manager/plan
-	manager/problems manager/quota manager/rebuild manager/revive manager/share
-	"manager/access/(access_follow|people|policy)"
-	"manager/control/control_(canary|cluster|dns|encryption|follow|history|image|netpolicy|network|node|oidc)"
-	"manager/control/control_(person|protection|proxy|quota|recovery|repository|route|run|secret)"
-	"manager/control/control_(mounts|stack|sticky|subnets|token|volume|volumes)"
-	"manager/controller/(autoscale|cron|depends|job|rebalance|relocation|restart_drain|sticky|volumes)"
-	"manager/controller/(scheduler_(partners|sticky|writers)|update_(canary|pause|verdict))"
-	"manager/controller/(enforcer|global|keys|removed|superseded)"
-	"manager/controller/allocator/allocator_(ingress|network)" manager/replica/membership
-	"manager/member/(encryption|manager_leave|manager_rollback)"
-	"manager/raft/(raft_change|raft_disk_check|raft_disk_read|raft_snapshot|rollback_detect)"
-	"manager/rules/(commit_inputs|dns|encryption_state|forget_plan|image_backups|maintenance|oidc)"
-	"manager/rules/(proxy_routes|service_(depends|follow|images|sticky|targets)|slot|stack|volume)"
-	"manager/rules/(port_restrictions|service_(affinity|facts|good|history|migration|protection|rollback))"
-	"manager/session/(dispatcher_(cert|keys|measure|proxy|trust|volumes)|draining|pinning|sharing|usage)"
-	"model/service/(placeholder|relative_sources|schedule|stack_image|tmpfs|verdict)"
-	"runtime/container/cgroup/cgroup_(extra|stats)"
-	model/allocation/subnet_set model/buildkit model/compose model/host/userns model/netpolicy model/oidc model/problem model/proxy
-	"model/swarm/(follow_settings|grant|restic_key|restic_snapshot|snapshot_retention|trust)"
-	"model/value/(autoscale|backup_labels|cron|exposition|generic|git_remote|identity|log_options)"
-	"model/value/(protection|route)"
-	"model/wire/(backup|frontend|spec_diff)"
-	net/balance net/bridge net/dns/resolvconf net/firewall net/inspect net/kernel net/overlay net/policy
-	runtime/image/archive runtime/image/export runtime/image/layer runtime/image/snapshot
-	"runtime/image/store/(cached|ingest|store_(built|layers|prune|recover|shipped|usage))" runtime/registry)
-
-function(shoal_optimize_for_size)
-	if(NOT CMAKE_C_FLAGS_RELEASE MATCHES "-O2")
-		return()
-	endif()
-	foreach(source ${ARGN})
-		file(RELATIVE_PATH path ${PROJECT_SOURCE_DIR} ${source})
-		foreach(module ${SHOAL_SMALL_MODULES})
-			if(path MATCHES "^${module}[/_.]")
-				set_source_files_properties(${source} PROPERTIES
-					COMPILE_OPTIONS "$<$<CONFIG:Release>:-Os;-fno-asynchronous-unwind-tables>"
-					SKIP_PRECOMPILE_HEADERS ON)
-			endif()
-		endforeach()
-	endforeach()
-endfunction()
-
 # shoal_library(NAME DEPS lib...) builds a static library from all .c files below this directory.
 # tests/tidy/floors.py defines which layers it may depend on.
 function(shoal_library name)
@@ -177,7 +111,6 @@ function(shoal_library name)
 		return()
 	endif()
 	add_library(shoal_${name} STATIC ${sources})
-	shoal_optimize_for_size(${sources})
 	set_property(GLOBAL APPEND PROPERTY SHOAL_LAYERS shoal_${name})
 	target_include_directories(shoal_${name} PUBLIC ${PROJECT_SOURCE_DIR})
 	if(NOT SHOAL_SANITIZE)

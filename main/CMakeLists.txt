@@ -67,7 +67,6 @@ else()
 endif()
 
 file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)
-shoal_optimize_for_size(${shoald_sources})
 add_executable(shoald ${shoald_sources})
 target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(shoald PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler shoal_net

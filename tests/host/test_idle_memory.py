@@ -19,33 +19,25 @@ LIBRARIES = {
               "yaml-0 z zstd",
     "shoal": "c crypto jansson nghttp2 yaml-0",
 }
-# The program counts with its whole size. Its resident part differs by 200 KB from start to start, because the kernel
-# maps the neighbours of a page that is used, and address randomization decides which those are.
-PROGRAM_KB = 5100  # it has about 5,090
 IDLE_KB = 3750  # anonymous memory; a manager has about 3,500
 USED_KB = 4500  # after it has run containers; about 4,050
 
 
-def memory_kb(daemon, field, of_program):
-    """Adds up a field of the program's mappings, or of all others. The libraries' files depend on the distribution."""
+def own_kb(daemon):
+    """Adds up the anonymous memory outside the program's own mappings."""
     total, program = 0, False
     for line in Path(f"/proc/{daemon.process.pid}/smaps").read_text().splitlines():
         key, *words = line.split()
         if not key.endswith(":"):
             program = line.endswith("/shoald")
-        elif key == f"{field}:" and program == of_program:
+        elif key == "Anonymous:" and not program:
             total += int(words[0])
     return total
-
-
-def own_kb(daemon):
-    return memory_kb(daemon, "Anonymous", False)
 
 
 def wait_for_at_most(daemon, kb):
     if sanitizers.skips(sanitizers.MEMORY):
         return
-    assert memory_kb(daemon, "Size", True) <= PROGRAM_KB
     wait_for(f"the daemon uses at most {kb} KB", lambda: own_kb(daemon) <= kb, show=lambda: f"{own_kb(daemon)} KB")
 
 

@@ -13,8 +13,8 @@
 
 #define BATCH 512             /* extents of one FS_IOC_FIEMAP */
 #define ALIGNMENT (64u << 10) /* the largest block size of XFS */
-#define NO_DATA UINT64_MAX    /* as an address: the file has zeros there */
-#define UNKNOWN (NO_DATA - 1) /* the data has no certain address */
+#define HOLE UINT64_MAX       /* as an address: the file has zeros there */
+#define UNKNOWN (HOLE - 1)    /* the data has no certain address */
 #define PLAIN_FLAGS (FIEMAP_EXTENT_LAST | FIEMAP_EXTENT_SHARED | FIEMAP_EXTENT_UNWRITTEN)
 
 /* A position in a file's extents, which only advances. */
@@ -45,7 +45,7 @@ static int cursor_advance(struct extent_cursor *c, uint64_t offset)
 		x = m->fm_extents;
 	}
 	if (!m->fm_mapped_extents || x->fe_logical > offset) {
-		c->address = NO_DATA;
+		c->address = HOLE;
 		c->end = m->fm_mapped_extents ? x->fe_logical : UINT64_MAX;
 		return 0;
 	}
@@ -53,7 +53,7 @@ static int cursor_advance(struct extent_cursor *c, uint64_t offset)
 	if (x->fe_flags & ~(uint32_t)PLAIN_FLAGS)
 		c->address = UNKNOWN;
 	else if (x->fe_flags & FIEMAP_EXTENT_UNWRITTEN)
-		c->address = NO_DATA;
+		c->address = HOLE;
 	else
 		c->address = x->fe_physical + (offset - x->fe_logical);
 	return 0;
