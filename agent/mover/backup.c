@@ -26,6 +26,7 @@
 #include "base/clock.h"
 #include "base/crypt/crypto.h"
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/limits/snapshot.h"
 #include "base/limits/swarm/repository.h"
@@ -340,7 +341,7 @@ static void backup_on_line(void *arg, const char *line)
 	json_int_t bytes = json_integer_value(json_object_get(message, "bytes_done"));
 	struct err e = ERR_INIT;
 
-	if (id && strlen(id) >= SHORT_ID_LEN && !id[strspn(id, "0123456789abcdef")])
+	if (id && strlen(id) >= SHORT_ID_LEN && !id[hex_span(id)])
 		str_set(&b->saved, id);
 	progress->bytes = id ? progress->total : MIN_OF((uint64_t)bytes, progress->total);
 	activity_set(b->w.x, ORDER_RUNNING, NULL);

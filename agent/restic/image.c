@@ -12,6 +12,7 @@
 #include "agent/engine/image_event.h"
 #include "agent/restic/cache.h"
 #include "base/crypt/secret_memory.h"
+#include "base/hex.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/value/shipped.h"
@@ -226,7 +227,7 @@ static void save_on_line(void *arg, const char *line)
 	json_auto_t *message = json_loads(line, 0, NULL);
 	const char *id = json_string_value(json_object_get(message, "snapshot_id"));
 
-	if (!id || strlen(id) < SHORT_ID_LEN || id[strspn(id, "0123456789abcdef")])
+	if (!id || strlen(id) < SHORT_ID_LEN || id[hex_span(id)])
 		return;
 	str_set(&r->snapshot, id);
 	r->read = (uint64_t)json_integer_value(json_object_get(message, "total_bytes_processed"));

@@ -8,6 +8,7 @@
 
 #include "agent/restic/command.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/str.h"
 
 #define EXIT_INCOMPLETE 3
@@ -82,8 +83,7 @@ static bool command_names(const struct restic_report *r, const char *short_id)
 /* Returns whether the line has the prefix and then an ID, whose beginning it copies to `ret`. */
 static bool id_follows(const char *line, const char *prefix, char ret[RESTIC_SHORT_ID_LEN + 1])
 {
-	if (!str_has_prefix(line, prefix) ||
-	    strspn(line + strlen(prefix), "0123456789abcdef") < RESTIC_SHORT_ID_LEN)
+	if (!str_has_prefix(line, prefix) || hex_span(line + strlen(prefix)) < RESTIC_SHORT_ID_LEN)
 		return false;
 	(void)snprintf(ret, RESTIC_SHORT_ID_LEN + 1, "%s", line + strlen(prefix));
 	return true;

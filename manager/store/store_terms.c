@@ -11,6 +11,7 @@
 #include <endian.h>
 #include <string.h>
 
+#include "base/fnv.h"
 #include "base/mem.h"
 #include "model/proxy/route.h"
 #include "model/service/affinity.h"
@@ -42,12 +43,11 @@ static void key_number_add(struct store_range *r, uint32_t number)
 /* Appends `bytes` bytes of the FNV-1a hash of `text`, ignoring case if `fold` is set. */
 static void key_hash_add(struct store_range *r, const char *text, size_t n, bool fold, size_t bytes)
 {
-	uint64_t hash = 0xcbf29ce484222325;
+	uint64_t hash = FNV64_BASIS;
 	uint8_t b[HASH_BYTES];
 
 	for (size_t i = 0; i < n; i++)
-		hash = (hash ^ (uint8_t)(fold ? tolower((uint8_t)text[i]) : text[i])) *
-		       0x100000001b3;
+		hash = fnv64_byte(hash, (uint8_t)(fold ? tolower((uint8_t)text[i]) : text[i]));
 	hash ^= hash >> 32;
 	for (size_t i = 0; i < bytes; i++, hash >>= 8)
 		b[i] = (uint8_t)hash;

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/str.h"
 
 #define SHORT_ID_LEN 8
@@ -36,7 +37,7 @@ static const char *evidence_parse(const struct restic_findings *f, const char *l
 static const char *id_find(const char *line)
 {
 	for (; *line; line++)
-		if (strchr(" /", *line) && strspn(line + 1, "0123456789abcdef") >= SHORT_ID_LEN)
+		if (strchr(" /", *line) && hex_span(line + 1) >= SHORT_ID_LEN)
 			return line + 1;
 	return NULL;
 }

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/crypt/crypto.h"
+#include "base/hex.h"
 #include "base/id.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
@@ -14,7 +15,7 @@
 
 static bool key_id_is_valid(const char *id)
 {
-	size_t n = strspn(id, "0123456789abcdef");
+	size_t n = hex_span(id);
 
 	return !id[n] && (n == SHORT_ID_LEN || n == RESTIC_ID_LEN);
 }

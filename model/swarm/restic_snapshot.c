@@ -4,6 +4,7 @@
 #include "model/swarm/restic_snapshot.h"
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/str.h"
 #include "model/value/host_path.h"
 
@@ -92,7 +93,7 @@ static void series_read(struct restic_snapshot *s, struct listed *l)
 	s->retention_start = tag_number(l, RESTIC_TAG_RETENTION);
 	s->origin = consists_of(origin, NAME_CHARACTERS) ? xstrdup(origin) : NULL;
 	s->rebuilt = (int64_t)MIN_OF(tag_number(l, RESTIC_TAG_REBUILT), SECONDS_MAX) * NS_PER_SEC;
-	if (strspn(uptime, "0123456789abcdef") == BOOT_DIGITS && uptime[BOOT_DIGITS] == '-' &&
+	if (hex_span(uptime) == BOOT_DIGITS && uptime[BOOT_DIGITS] == '-' &&
 	    is_number(uptime + BOOT_DIGITS + 1, UPTIME_DIGITS)) {
 		s->boot = (uint32_t)strtoul(uptime, NULL, 16);
 		s->uptime_s = (uint32_t)strtoul(uptime + BOOT_DIGITS + 1, NULL, 10);
