@@ -11,6 +11,7 @@
 
 #include "base/crypt/crypto.h"
 #include "base/file.h"
+#include "base/id.h"
 #include "base/limits/provision.h"
 #include "base/spawn.h"
 #include "base/text/encoding.h"
@@ -147,8 +148,7 @@ static bool checksums_have(struct buf *sums, const char *name, const struct buf 
 	char hex[2 * SHA256_LEN + 1];
 
 	crypto_sha256(content->p, content->len, digest);
-	for (size_t i = 0; i < SHA256_LEN; i++)
-		(void)snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+	hex_encode(digest, SHA256_LEN, hex);
 	encoding_decode(sums);
 	for (struct text_lines l = TEXT_LINES(buf_text(sums), sums->len); text_line_next(&l);) {
 		auto_free char *line = xstrndup(l.line, l.n);

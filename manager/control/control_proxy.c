@@ -10,6 +10,8 @@
 #include "base/crypt/site_cert.h"
 #include "base/limits/swarm/acme.h"
 #include "base/limits/swarm/routes.h"
+#include "base/str.h"
+#include "base/url.h"
 #include "manager/control/control_route.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_spec.h"
@@ -59,10 +61,8 @@ static bool is_email(const char *text)
 
 static bool is_https_url(const char *text)
 {
-	const size_t n = strlen("https://");
-
-	return strncmp(text, "https://", n) == 0 && !strchr("/?#:", text[n]) &&
-	       text[n + strcspn(text + n, "@/")] != '@' && is_visible_ascii(text);
+	return str_has_prefix(text, "https://") && url_has_bare_host(text) &&
+	       *url_skip_scheme(text) != ':' && url_is_printable(text);
 }
 
 static bool is_base64url(const struct bytes *text)

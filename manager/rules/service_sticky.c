@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/id.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -541,8 +542,7 @@ static void half_id(const char *text, char ret[HALF_ID_LEN + 1])
 	uint8_t hash[SHA256_LEN];
 
 	crypto_sha256(text, strlen(text), hash);
-	for (size_t i = 0; i < HALF_ID_LEN / 2; i++)
-		(void)snprintf(ret + 2 * i, 3, "%02x", hash[i]);
+	hex_encode(hash, HALF_ID_LEN / 2, ret);
 }
 
 static void bindings_id(const struct service_spec *spec, char ret[2 * HALF_ID_LEN + 1])
