@@ -11,13 +11,14 @@
 #include "api/error.h"
 #include "base/limits/engine.h"
 #include "base/mem.h"
+#include "base/timer.h"
 
 #define COMPOSE_AGENT "compose/"
 #define COMPOSE_PROJECT_LABEL "com.docker.compose.project"
 #define COMPOSE_ONEOFF_LABEL "com.docker.compose.oneoff"
 
 struct delayed_start {
-	uv_timer_t timer;
+	struct timer timer;
 	struct api_req *r;
 	void (*resume)(struct api_req *r);
 	char *filter; /* the label filter that selects the container's project */
@@ -33,9 +34,9 @@ static bool subscriber_has_filter(const struct compose_subscriber *s, const char
 	return filters_has(s->filters, "label") && filters_match(s->filters, "label", filter);
 }
 
-static void delayed_start_free(uv_handle_t *handle)
+static void delayed_start_free(struct timer *timer)
 {
-	struct delayed_start *d = handle->data;
+	struct delayed_start *d = timer->data;
 
 	free(d->filter);
 	free(d);
@@ -45,10 +46,10 @@ static void delayed_start_close(struct delayed_start *d)
 {
 	DL_DELETE(delayed_starts, d);
 	api_req_own(d->r, NULL, NULL, NULL);
-	uv_close((uv_handle_t *)&d->timer, delayed_start_free);
+	timer_close_then(&d->timer, delayed_start_free);
 }
 
-static void delayed_start_resume(uv_timer_t *timer)
+static void delayed_start_resume(struct timer *timer)
 {
 	struct delayed_start *d = timer->data;
 
@@ -68,7 +69,7 @@ void compose_subscriber_add(struct compose_subscriber *s, const struct filters *
 	DL_APPEND(compose_subscribers, s);
 	for (struct delayed_start *d = delayed_starts; d; d = d->next)
 		if (subscriber_has_filter(s, d->filter))
-			(void)uv_timer_start(&d->timer, delayed_start_resume, 0, 0);
+			timer_start(&d->timer, delayed_start_resume, 0);
 }
 
 void compose_subscriber_remove(struct compose_subscriber *s)
@@ -102,9 +103,8 @@ bool compose_wait(struct api_req *r, const struct container *c, void (*resume)(s
 	d = xcalloc(1, sizeof *d);
 	*d = (struct delayed_start){.r = r, .resume = resume, .filter = TAKE_PTR(filter)};
 	DL_APPEND(delayed_starts, d);
-	(void)uv_timer_init(engine_loop(r->ctx), &d->timer);
-	d->timer.data = d;
-	(void)uv_timer_start(&d->timer, delayed_start_resume, LIMIT_COMPOSE_SUBSCRIBE_MS, 0);
+	timer_init(&d->timer, engine_loop(r->ctx), d);
+	timer_start(&d->timer, delayed_start_resume, LIMIT_COMPOSE_SUBSCRIBE_MS);
 	api_req_own(r, d, delayed_start_cancel, NULL);
 	return true;
 }

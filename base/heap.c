@@ -181,7 +181,7 @@ static void work_done(uv_work_t *work, int status)
 	t->working = false;
 }
 
-static void on_check(uv_timer_t *timer)
+static void on_check(struct timer *timer)
 {
 	struct heap_trimmer *t = container_of(timer, struct heap_trimmer, timer);
 	size_t large = large_heap_bytes();
@@ -198,12 +198,12 @@ static void on_check(uv_timer_t *timer)
 void heap_trimmer_start(struct heap_trimmer *t, uv_loop_t *loop)
 {
 	*t = (struct heap_trimmer){0};
-	(void)uv_timer_init(loop, &t->timer);
-	(void)uv_timer_start(&t->timer, on_check, HEAP_CHECK_MS, HEAP_CHECK_MS);
-	uv_unref((uv_handle_t *)&t->timer);
+	timer_init(&t->timer, loop, NULL);
+	timer_repeat(&t->timer, on_check, HEAP_CHECK_MS, HEAP_CHECK_MS);
+	timer_set_background(&t->timer, true);
 }
 
 void heap_trimmer_stop(struct heap_trimmer *t)
 {
-	uv_close((uv_handle_t *)&t->timer, NULL);
+	timer_close(&t->timer);
 }

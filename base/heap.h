@@ -15,6 +15,8 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "base/timer.h"
+
 #define HEAP_CHECK_MS 250
 #define HEAP_REPEAT_MS 10000 /* the time after which the last trim is repeated once */
 
@@ -24,7 +26,7 @@ struct heap_usage {
 };
 
 struct heap_trimmer {
-	uv_timer_t timer;
+	struct timer timer;
 	uv_work_t work;
 	struct heap_usage checked, trimmed; /* at the last check, and at the last trim */
 	int64_t debt_ms;                    /* grows with each trim, and shrinks with time */

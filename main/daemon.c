@@ -412,9 +412,8 @@ static void watch_signals(struct daemon *d)
 				      numbers[i]);
 		uv_unref((uv_handle_t *)all[i]);
 	}
-	(void)uv_timer_init(&d->loop, &d->deadline);
-	d->deadline.data = d;
-	uv_unref((uv_handle_t *)&d->deadline);
+	timer_init(&d->deadline, &d->loop, d);
+	timer_set_background(&d->deadline, true);
 }
 
 /* Starts everything that uses the data root. */
@@ -499,7 +498,7 @@ static void close_handles(struct daemon *d)
 	uv_close((uv_handle_t *)&d->interrupt, NULL);
 	uv_close((uv_handle_t *)&d->hangup, NULL);
 	uv_close((uv_handle_t *)&d->power, NULL);
-	uv_close((uv_handle_t *)&d->deadline, NULL);
+	timer_close(&d->deadline);
 	if (d->has_pidfile)
 		(void)unlink(d->options.pidfile);
 	d->has_pidfile = false;
@@ -544,7 +543,7 @@ static void server_closed(void *arg)
  * Exits when shutdown is stuck on the kernel or on a peer. That is safe because all state is
  * already on disk and containers do not depend on the daemon.
  */
-static void on_deadline(uv_timer_t *t)
+static void on_deadline(struct timer *t)
 {
 	struct daemon *d = t->data;
 
@@ -565,8 +564,7 @@ void daemon_stop(struct daemon *d)
 		http_server_close(TAKE_PTR(d->unlisted), 0, unlisted_closed, NULL);
 	daemon_tls_close(TAKE_PTR(d->tls));
 	api_metrics_close(TAKE_PTR(d->metrics));
-	(void)uv_timer_start(&d->deadline, on_deadline,
-			     (uint64_t)d->options.shutdown_timeout * 1000, 0);
+	timer_start(&d->deadline, on_deadline, (uint64_t)d->options.shutdown_timeout * 1000);
 	if (d->server)
 		http_server_close(d->server, SERVER_GRACE_MS, server_closed, d);
 	else

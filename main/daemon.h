@@ -14,6 +14,7 @@
 #include "api/host/ping.h"
 #include "api/metrics/metrics.h"
 #include "api/router.h"
+#include "base/timer.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_options.h"
 #include "main/daemon_root.h"
@@ -51,7 +52,7 @@ struct daemon {
 	struct swarm *swarm;
 	struct swarm_events *swarm_events; /* NULL unless this node is a manager */
 	uv_signal_t term, interrupt, hangup, power;
-	uv_timer_t deadline;
+	struct timer deadline;
 	struct host_shutdown *shutdown; /* NULL before SIGPWR */
 	bool has_pidfile, stopping;
 	int exit_code;

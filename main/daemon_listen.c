@@ -9,6 +9,7 @@
 #include "base/limits/network/listeners.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timer.h"
 #include "main/daemon.h"
 
 #define ADVICE "shoald keeps trying; correct the setting if the address is wrong"
@@ -19,7 +20,7 @@ struct pending_listener {
 	char *url, *setting;
 	char *resolved;     /* `url` with a numeric address; the result of `lookup` */
 	struct err failure; /* of the last attempt */
-	uv_timer_t timer;
+	struct timer timer;
 	struct job lookup; /* runs whenever the timer does not */
 	struct pending_listener *next;
 };
@@ -31,7 +32,7 @@ void daemon_plain_tcp_log(void *unused, const char *address)
 		 address);
 }
 
-static void pending_on_closed(uv_handle_t *timer)
+static void pending_on_closed(struct timer *timer)
 {
 	struct pending_listener *l = timer->data;
 
@@ -41,7 +42,7 @@ static void pending_on_closed(uv_handle_t *timer)
 	free(l);
 }
 
-static void pending_on_due(uv_timer_t *timer)
+static void pending_on_due(struct timer *timer)
 {
 	struct pending_listener *l = timer->data;
 
@@ -65,7 +66,7 @@ static void lookup_done(struct job *j)
 		    http_server_listen(l->server, l->resolved, NULL, &j->err) < 0) {
 			l->failure = j->err;
 			j->err = ERR_INIT;
-			(void)uv_timer_start(&l->timer, pending_on_due, LIMIT_LISTEN_RETRY_MS, 0);
+			timer_start(&l->timer, pending_on_due, LIMIT_LISTEN_RETRY_MS);
 			return;
 		}
 		log_info("%s: the address has appeared; listening at %s", l->setting, l->resolved);
@@ -73,7 +74,7 @@ static void lookup_done(struct job *j)
 			daemon_plain_tcp_log(NULL, l->resolved + strlen("tcp://"));
 		LL_DELETE(l->daemon->pending_listeners, l);
 	}
-	uv_close((uv_handle_t *)&l->timer, pending_on_closed);
+	timer_close_then(&l->timer, pending_on_closed);
 }
 
 int daemon_listen(struct daemon *d, struct http_server *server, const char *url,
@@ -94,9 +95,8 @@ int daemon_listen(struct daemon *d, struct http_server *server, const char *url,
 		.failure = *e,
 		.lookup = {.mode = JOB_THREAD, .run = lookup_run, .done = lookup_done}};
 	*e = ERR_INIT;
-	(void)uv_timer_init(&d->loop, &l->timer);
-	l->timer.data = l;
-	(void)uv_timer_start(&l->timer, pending_on_due, LIMIT_LISTEN_RETRY_MS, 0);
+	timer_init(&l->timer, &d->loop, l);
+	timer_start(&l->timer, pending_on_due, LIMIT_LISTEN_RETRY_MS);
 	LL_APPEND(d->pending_listeners, l);
 	return 0;
 }
@@ -112,7 +112,7 @@ void daemon_listen_cancel(struct daemon *d)
 {
 	for (struct pending_listener *l = TAKE_PTR(d->pending_listeners); l; l = l->next) {
 		l->server = NULL;
-		if (uv_is_active((uv_handle_t *)&l->timer))
-			uv_close((uv_handle_t *)&l->timer, pending_on_closed);
+		if (timer_is_active(&l->timer))
+			timer_close_then(&l->timer, pending_on_closed);
 	}
 }

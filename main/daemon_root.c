@@ -88,7 +88,7 @@ static void root_check_run(struct job *j)
 }
 
 /* An automount point blocks its caller until the device times out, so the check has a thread. */
-static void root_on_retry(uv_timer_t *t)
+static void root_on_retry(struct timer *t)
 {
 	struct daemon_root *r = t->data;
 
@@ -105,7 +105,7 @@ static void root_wait(struct daemon_root *r)
 		daemon_notify(status);
 	}
 	r->wait = r->check.err;
-	(void)uv_timer_start(&r->timer, root_on_retry, WAIT_POLL_MS, 0);
+	timer_start(&r->timer, root_on_retry, WAIT_POLL_MS);
 }
 
 static void root_check_done(struct job *j)
@@ -135,8 +135,7 @@ bool daemon_root_await(struct daemon_root *r, uv_loop_t *loop, const char *data_
 		.opened = true};
 	/* It is never freed, because the guard outlives the daemon's state. */
 	r->notice = claimed.notice = xasprintf("%s/" NOTICE, exec_root);
-	(void)uv_timer_init(loop, &r->timer);
-	r->timer.data = r;
+	timer_init(&r->timer, loop, r);
 	root_check_run(&r->check);
 	if (r->check.status < 0)
 		root_wait(r);
@@ -169,7 +168,7 @@ static void root_guard(void)
 	}
 }
 
-static void root_on_tick(uv_timer_t *t)
+static void root_on_tick(struct timer *t)
 {
 	root_guard();
 }
@@ -198,7 +197,7 @@ static void root_watch(struct daemon_root *r)
 {
 	const uint64_t every_ms = (uint64_t)timer_ms(TIMER_DISK_CHECK, WATCH_MS);
 
-	(void)uv_timer_start(&r->timer, root_on_tick, every_ms, every_ms);
+	timer_repeat(&r->timer, root_on_tick, every_ms, every_ms);
 	r->mounts_fd = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
 	r->polling =
 		r->mounts_fd >= 0 && uv_poll_init(r->timer.loop, &r->mounts, r->mounts_fd) == 0;
@@ -256,7 +255,7 @@ void daemon_root_close(struct daemon_root *r)
 	if (!r->opened)
 		return;
 	r->opened = false;
-	uv_close((uv_handle_t *)&r->timer, NULL);
+	timer_close(&r->timer);
 	if (!r->polling)
 		return;
 	uv_close((uv_handle_t *)&r->mounts, NULL);

@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "agent/engine/job.h"
+#include "base/timer.h"
 
 /* Zero-initialize it. */
 struct daemon_root {
@@ -26,7 +27,7 @@ struct daemon_root {
 	ino_t refused_ino;
 	void (*ready)(void *arg);
 	void *arg;
-	uv_timer_t timer;
+	struct timer timer;
 	struct job check;
 	uv_poll_t mounts;
 	int mounts_fd;

@@ -15,6 +15,7 @@
 #include "base/limits/shutdown.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "main/daemon.h"
 
 #define STEP_MS 50
@@ -23,7 +24,7 @@
 #define EXTEND_TIMEOUT "EXTEND_TIMEOUT_USEC=90000000"
 
 struct host_shutdown {
-	uv_timer_t timer;
+	struct timer timer;
 	struct strmap depends; /* see engine_shutdown_step() */
 	uint64_t deadline_ms, report_ms;
 	bool copied;
@@ -47,13 +48,13 @@ static void waiting_report(struct engine *engine)
 }
 
 /* The unit's own timeout is short, so that systemd does not wait long for a hung daemon. */
-static void timeout_extend(uv_timer_t *timer)
+static void timeout_extend(struct timer *timer)
 {
 	(void)timer;
 	daemon_notify(EXTEND_TIMEOUT);
 }
 
-static void host_shutdown_step(uv_timer_t *timer)
+static void host_shutdown_step(struct timer *timer)
 {
 	struct daemon *d = timer->data;
 	struct host_shutdown *s = d->shutdown;
@@ -84,7 +85,7 @@ static void host_shutdown_on_announced(void *arg)
 		return;
 	log_info("stopping all containers");
 	d->shutdown->deadline_ms = uv_now(&d->loop) + LIMIT_SHUTDOWN_MS;
-	(void)uv_timer_start(&d->shutdown->timer, host_shutdown_step, 0, STEP_MS);
+	timer_repeat(&d->shutdown->timer, host_shutdown_step, 0, STEP_MS);
 }
 
 static void host_shutdown_on_copied(void *arg)
@@ -112,14 +113,13 @@ void daemon_shutdown_begin(struct daemon *d)
 	log_info("stopping as the host goes down; withdrawing its tasks from the load balancers "
 		 "first");
 	d->shutdown = xcalloc(1, sizeof *d->shutdown);
-	(void)uv_timer_init(&d->loop, &d->shutdown->timer);
-	d->shutdown->timer.data = d;
-	(void)uv_timer_start(&d->shutdown->timer, timeout_extend, REPORT_EVERY_MS, REPORT_EVERY_MS);
+	timer_init(&d->shutdown->timer, &d->loop, d);
+	timer_repeat(&d->shutdown->timer, timeout_extend, REPORT_EVERY_MS, REPORT_EVERY_MS);
 	engine_overlay_keep_last(d->engine);
 	swarm_withdraw(d->swarm, host_shutdown_on_withdrawn, d);
 }
 
-static void host_shutdown_free(uv_handle_t *timer)
+static void host_shutdown_free(struct timer *timer)
 {
 	auto_free struct host_shutdown *s = container_of(timer, struct host_shutdown, timer);
 
@@ -129,5 +129,5 @@ static void host_shutdown_free(uv_handle_t *timer)
 void daemon_shutdown_end(struct daemon *d)
 {
 	if (d->shutdown)
-		uv_close((uv_handle_t *)&TAKE_PTR(d->shutdown)->timer, host_shutdown_free);
+		timer_close_then(&TAKE_PTR(d->shutdown)->timer, host_shutdown_free);
 }

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text/encoding.h"
+#include "base/timer.h"
 
 /* Polling follows symbolic links and replaced directories, which inotify does not. */
 #define POLL_MS 1000
@@ -32,7 +33,7 @@ struct daemon_tls {
 	const char *changed;                /* a flag whose new value awaits a restart, or NULL */
 	enum validity chain_logged, roots_logged;
 	uv_fs_poll_t polls[FILE_COUNT];
-	uv_timer_t expiry;
+	struct timer expiry;
 	unsigned handles; /* that are not closed yet */
 };
 
@@ -171,7 +172,7 @@ static void validity_log(enum validity *logged, enum validity now, const struct 
 	*logged = now;
 }
 
-static void expiry_log(uv_timer_t *timer)
+static void expiry_log(struct timer *timer)
 {
 	struct daemon_tls *t = timer->data;
 	struct err chain = ERR_INIT, roots = ERR_INIT;
@@ -332,16 +333,15 @@ int daemon_tls_open(uv_loop_t *loop, struct http_server *server, const struct tl
 	*ret = t = xcalloc(1, sizeof *t);
 	t->options = o;
 	t->server = server;
-	t->handles = FILE_COUNT + 1;
+	t->handles = FILE_COUNT;
 	for (size_t i = 0; i < FILE_COUNT; i++) {
 		(void)uv_fs_poll_init(loop, &t->polls[i]);
 		t->polls[i].data = t;
 		if (paths[i])
 			(void)uv_fs_poll_start(&t->polls[i], on_file_changed, paths[i], POLL_MS);
 	}
-	(void)uv_timer_init(loop, &t->expiry);
-	t->expiry.data = t;
-	(void)uv_timer_start(&t->expiry, expiry_log, 0, EXPIRY_CHECK_MS);
+	timer_init(&t->expiry, loop, t);
+	timer_repeat(&t->expiry, expiry_log, 0, EXPIRY_CHECK_MS);
 	rc = http_server_use_tls(server, e);
 	if (rc == 0 && o->cert)
 		rc = pair_load(t, e);
@@ -408,5 +408,5 @@ void daemon_tls_close(struct daemon_tls *t)
 		return;
 	for (size_t i = 0; i < FILE_COUNT; i++)
 		uv_close((uv_handle_t *)&t->polls[i], on_handle_closed);
-	uv_close((uv_handle_t *)&t->expiry, on_handle_closed);
+	timer_close(&t->expiry);
 }

@@ -14,6 +14,7 @@
 #include "agent/volume/volume_claims.h"
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"
+#include "base/timer.h"
 #include "model/value/labels.h"
 #include "runtime/container/cgroup/cgroup.h"
 
@@ -25,7 +26,7 @@ struct writers_freeze {
 	struct engine *engine;
 	struct strs volumes;
 	enum freeze_phase phase;
-	uv_timer_t timer;
+	struct timer timer;
 	uint64_t limit_ms;
 	uint64_t since_ms; /* when it began to wait, and later to freeze */
 	unsigned pending;  /* shims that have not responded */
@@ -35,7 +36,7 @@ struct writers_freeze {
 	struct writers_freeze *prev, *next; /* in the engine's list, until it is over */
 };
 
-static void freeze_step(uv_timer_t *timer);
+static void freeze_step(struct timer *timer);
 
 /* A hold lasts until the shim has thawed the container, or that could undo a pause. */
 static bool freezes_hold(const struct container_live *l)
@@ -99,7 +100,7 @@ static void writer_on_frozen(void *arg, int status, int exit_code, const struct 
 	if (status < 0)
 		(void)writer_error(l->c, "freeze", e, &f->err);
 	if (--f->pending == 0 || status < 0)
-		(void)uv_timer_start(&f->timer, freeze_step, 0, 0);
+		timer_start(&f->timer, freeze_step, 0);
 }
 
 static void writer_freeze(struct container_live *l, void *arg)
@@ -176,7 +177,7 @@ static void freeze_end(struct writers_freeze *f)
 
 /* ---- The freeze ---- */
 
-static void freeze_step(uv_timer_t *timer)
+static void freeze_step(struct timer *timer)
 {
 	struct writers_freeze *f = container_of(timer, struct writers_freeze, timer);
 	uint64_t now = clock_mono_ms();
@@ -186,7 +187,7 @@ static void freeze_step(uv_timer_t *timer)
 		freeze_check_claims(f);
 		writers_each(f->engine, &f->volumes, writer_check_idle, f);
 		if (f->err.code && now < f->since_ms + f->limit_ms + LIMIT_FREEZE_WAIT_MS) {
-			(void)uv_timer_start(timer, freeze_step, POLL_MS, 0);
+			timer_start(timer, freeze_step, POLL_MS);
 			return;
 		}
 	}
@@ -198,7 +199,7 @@ static void freeze_step(uv_timer_t *timer)
 	if (f->err.code || now >= f->since_ms + f->limit_ms) {
 		freeze_end(f);
 	} else {
-		(void)uv_timer_start(timer, freeze_step, f->since_ms + f->limit_ms - now, 0);
+		timer_start(timer, freeze_step, f->since_ms + f->limit_ms - now);
 		if (f->pending)
 			return;
 		f->phase = FREEZE_FROZEN;
@@ -222,15 +223,14 @@ struct writers_freeze *engine_writers_freeze(struct engine *engine, const struct
 	DL_APPEND(volume_gates_of(engine)->freezes, f);
 	engine->containers->holds = freezes_hold;
 	engine_hold(engine);
-	(void)uv_timer_init(engine->config.loop, &f->timer);
-	(void)uv_timer_start(&f->timer, freeze_step, 0, 0);
+	timer_init(&f->timer, engine->config.loop, NULL);
+	timer_start(&f->timer, freeze_step, 0);
 	return f;
 }
 
-static void freeze_closed(uv_handle_t *timer)
+static void freeze_closed(struct timer *timer)
 {
-	auto_free struct writers_freeze *f =
-		container_of((uv_timer_t *)timer, struct writers_freeze, timer);
+	auto_free struct writers_freeze *f = container_of(timer, struct writers_freeze, timer);
 
 	strs_done(&f->volumes);
 	engine_release(f->engine);
@@ -239,7 +239,7 @@ static void freeze_closed(uv_handle_t *timer)
 int engine_writers_thaw(struct writers_freeze *f, struct err *e)
 {
 	freeze_end(f);
-	uv_close((uv_handle_t *)&f->timer, freeze_closed);
+	timer_close_then(&f->timer, freeze_closed);
 	if (e && f->err.code)
 		*e = f->err;
 	return f->err.code;

@@ -7,6 +7,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "base/timers.h"
 #include "net/kernel/netns_create.h"
 #include "runtime/container/shim/shim_spare.h"
@@ -25,8 +26,7 @@ struct spare {
 struct spares {
 	struct engine *engine;
 	struct spare shim, netns;
-	uv_timer_t expiry;
-	bool timer_open;
+	struct timer expiry;
 	bool wanted;                /* `expiry` is running */
 	uint64_t expected_until_ms; /* until then, spares_expect() means a second start */
 };
@@ -101,7 +101,7 @@ static void spare_refill(struct spare *spare)
 	job_start(engine->config.loop, &spare->job);
 }
 
-static void spares_expire(uv_timer_t *timer)
+static void spares_expire(struct timer *timer)
 {
 	struct spares *s = timer->data;
 
@@ -112,11 +112,10 @@ static void spares_expire(uv_timer_t *timer)
 
 static void spares_extend(struct spares *s)
 {
-	if (!s->timer_open)
-		(void)uv_timer_init(s->engine->config.loop, &s->expiry);
-	s->expiry.data = s;
-	s->timer_open = s->wanted = true;
-	(void)uv_timer_start(&s->expiry, spares_expire, spares_expiry_ms(), 0);
+	if (!s->expiry.loop)
+		timer_init(&s->expiry, s->engine->config.loop, s);
+	s->wanted = true;
+	timer_start(&s->expiry, spares_expire, spares_expiry_ms());
 }
 
 void spares_expect(struct spares *s)
@@ -141,19 +140,11 @@ void spares_refill(struct spares *s)
 	spares_extend(s);
 }
 
-static void spares_timer_closed(uv_handle_t *timer)
-{
-	const struct spares *s = timer->data;
-
-	engine_release(s->engine);
-}
-
 void spares_close(struct spares *s)
 {
-	if (!s->timer_open)
+	if (!s->expiry.loop)
 		return;
-	s->timer_open = false;
 	spares_expire(&s->expiry);
-	engine_hold(s->engine);
-	uv_close((uv_handle_t *)&s->expiry, spares_timer_closed);
+	timer_close(&s->expiry);
+	s->expiry = (struct timer){0};
 }

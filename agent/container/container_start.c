@@ -372,7 +372,7 @@ static bool start_can_use_spare_netns(const struct start *s)
  * Kills the shim if a mount that has just died keeps the container from being set up or from
  * executing its command. A forced removal would otherwise wait in the queue behind the start.
  */
-static void start_watch(uv_timer_t *t)
+static void start_watch(struct timer *t)
 {
 	struct container_live *l = t->data;
 	struct start *s = start_of(l->ops);
@@ -696,7 +696,7 @@ struct op *container_start_again(void)
 
 /* ---- Starts by the restart policy ---- */
 
-static void restart_on_due(uv_timer_t *t)
+static void restart_on_due(struct timer *t)
 {
 	struct container_live *l = t->data;
 

@@ -9,7 +9,7 @@
 
 #define KILL_MS 30000 /* how long to wait for the exit after SIGKILL */
 
-static void on_kill_timeout(uv_timer_t *t)
+static void on_kill_timeout(struct timer *t)
 {
 	struct container_live *l = t->data;
 	struct op *op = TAKE_PTR(l->exit_op);
@@ -41,7 +41,7 @@ static void stop_kill_all(struct container_live *l)
 	live_timer_start(l, on_kill_timeout, KILL_MS);
 }
 
-static void on_grace(uv_timer_t *t)
+static void on_grace(struct timer *t)
 {
 	stop_kill_all(t->data);
 }
@@ -74,7 +74,7 @@ void container_shorten_grace(struct container_live *l, int signal, int64_t grace
 		return;
 	if (signal == SIGKILL || grace_ms == 0)
 		stop_kill_all(l);
-	else if (grace_ms > 0 && (!l->timer || !uv_is_active((uv_handle_t *)l->timer) ||
-				  uv_timer_get_due_in(l->timer) > (uint64_t)grace_ms))
+	else if (grace_ms > 0 &&
+		 (!timer_is_active(&l->timer) || timer_due_in(&l->timer) > (uint64_t)grace_ms))
 		live_timer_start(l, on_grace, (uint64_t)grace_ms);
 }

@@ -63,7 +63,7 @@ static void job_pool_submit(uv_loop_t *loop, struct job *j)
 		abort();
 }
 
-static void job_pool_on_stall(uv_timer_t *t)
+static void job_pool_on_stall(struct timer *t)
 {
 	struct job_pool *p = t->data;
 
@@ -80,9 +80,9 @@ static void job_pool_advance(struct job_pool *p)
 
 	if (j)
 		job_pool_submit(p->stall.loop, j);
-	if (p->queue.first && !p->stalled && !uv_is_active((uv_handle_t *)&p->stall))
-		(void)uv_timer_start(&p->stall, job_pool_on_stall,
-				     (uint64_t)timer_ms(TIMER_POOL_STALL, LIMIT_POOL_STALL_MS), 0);
+	if (p->queue.first && !p->stalled && !timer_is_active(&p->stall))
+		timer_start(&p->stall, job_pool_on_stall,
+			    (uint64_t)timer_ms(TIMER_POOL_STALL, LIMIT_POOL_STALL_MS));
 }
 
 static void job_pool_start(uv_loop_t *loop, struct job *j)
@@ -115,7 +115,7 @@ static void job_pool_done(uv_work_t *w, int status)
 			log_info("the thread pool makes progress again");
 		p->stalled = false;
 		p->queue.running--;
-		(void)uv_timer_stop(&p->stall);
+		timer_stop(&p->stall);
 		job_pool_advance(p);
 	}
 	if (j->mode == JOB_LONG) {
@@ -133,14 +133,14 @@ void job_pool_open(struct job_pool *p, uv_loop_t *loop)
 	(void)snprintf(threads, sizeof threads, "%d", LIMIT_POOL_JOBS + LIMIT_POOL_RESERVE);
 	(void)setenv("UV_THREADPOOL_SIZE", threads, 1);
 	*p = (struct job_pool){0};
-	(void)uv_timer_init(loop, &p->stall);
-	p->stall.data = loop->data = p;
+	timer_init(&p->stall, loop, p);
+	loop->data = p;
 }
 
 void job_pool_close(struct job_pool *p)
 {
 	p->stall.loop->data = NULL;
-	uv_close((uv_handle_t *)&p->stall, NULL);
+	timer_close(&p->stall);
 }
 
 /* ---- Threads of their own ---- */

@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "base/err.h"
+#include "base/timer.h"
 
 enum job_run_mode {
 	/* Short work, on the thread pool. */
@@ -48,7 +49,7 @@ struct mount_queues {
  */
 struct job_pool {
 	struct job_queue queue;
-	uv_timer_t stall; /* runs while jobs wait, and restarts whenever one finishes */
+	struct timer stall; /* runs while jobs wait, and restarts whenever one finishes */
 	bool stalled;
 };
 

@@ -20,6 +20,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "base/limits/container.h"
+#include "base/timer.h"
 #include "base/timers.h"
 
 /* Syncs in quick succession find little to write, so retired holds are collected for this long. */
@@ -36,9 +37,9 @@ struct hold {
 
 struct overlay_holds {
 	struct engine *engine;
-	uv_timer_t timer;
+	struct timer timer;
 	struct job job;
-	bool timer_open, closed;
+	bool closed;
 	bool scheduled; /* the timer or the job is running */
 
 	pthread_mutex_t lock; /* protects the rest */
@@ -216,7 +217,7 @@ static void batch_done(struct job *j)
 }
 
 /* The job gets its own thread, because a sync can take seconds. */
-static void batch_due(uv_timer_t *timer)
+static void batch_due(struct timer *timer)
 {
 	struct overlay_holds *h = timer->data;
 
@@ -229,12 +230,10 @@ static void batch_schedule(struct overlay_holds *h)
 {
 	if (h->scheduled || h->closed)
 		return;
-	if (!h->timer_open)
-		(void)uv_timer_init(h->engine->config.loop, &h->timer);
-	h->timer.data = h;
-	h->timer_open = h->scheduled = true;
-	(void)uv_timer_start(&h->timer, batch_due,
-			     (uint64_t)timer_ms(TIMER_OVERLAY_UNMOUNT, BATCH_MS), 0);
+	if (!h->timer.loop)
+		timer_init(&h->timer, h->engine->config.loop, h);
+	h->scheduled = true;
+	timer_start(&h->timer, batch_due, (uint64_t)timer_ms(TIMER_OVERLAY_UNMOUNT, BATCH_MS));
 }
 
 void overlay_holds_retire(struct overlay_holds *h, const char *id)
@@ -257,21 +256,10 @@ void overlay_holds_retire(struct overlay_holds *h, const char *id)
 
 /* ---- Shutdown ---- */
 
-static void holds_timer_closed(uv_handle_t *timer)
-{
-	struct overlay_holds *h = timer->data;
-
-	engine_release(h->engine);
-}
-
 void overlay_holds_close(struct overlay_holds *h)
 {
 	h->closed = true;
-	if (!h->timer_open)
-		return;
-	h->timer_open = false;
-	engine_hold(h->engine);
-	uv_close((uv_handle_t *)&h->timer, holds_timer_closed);
+	timer_close(&h->timer);
 }
 
 void overlay_holds_free(struct overlay_holds *h)

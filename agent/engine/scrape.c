@@ -12,6 +12,7 @@
 #include "agent/engine/engine_impl.h"
 #include "base/http/http_client.h"
 #include "base/limits/swarm/autoscale.h"
+#include "base/timer.h"
 
 struct scrape {
 	struct engine *engine;
@@ -19,34 +20,29 @@ struct scrape {
 	scrape_done done;
 	void *arg;
 	struct container_get *get;
-	uv_timer_t timer;
+	struct timer timer;
 	struct http_answer head;
 	bool in_body, sized;
 	uint64_t left; /* remaining body bytes, if `sized` */
 	struct exposition body;
 };
 
-static void scrape_on_closed(uv_handle_t *h)
-{
-	auto_free struct scrape *s = h->data;
-
-	exposition_done(&s->body);
-	http_answer_done(&s->head);
-	engine_release(s->engine);
-}
-
 void scrape_cancel(struct scrape *s)
 {
-	if (!s->get) /* `done` is running */
-		return;
-	container_get_close(TAKE_PTR(s->get));
-	uv_close((uv_handle_t *)&s->timer, scrape_on_closed);
+	struct engine *engine = s->engine;
+
+	container_get_close(s->get);
+	timer_close(&s->timer);
+	exposition_done(&s->body);
+	http_answer_done(&s->head);
+	free(s);
+	engine_release(engine);
 }
 
 static void scrape_end(struct scrape *s, int status, int64_t sum, const struct err *e)
 {
-	scrape_cancel(s);
 	s->done(s->arg, status, sum, s->body.counter, e);
+	scrape_cancel(s);
 }
 
 static void scrape_fail(struct scrape *s, int status, const char *what)
@@ -142,7 +138,7 @@ static void scrape_on_opened(void *arg, int status, const struct err *e)
 		container_get_send(s->get);
 }
 
-static void scrape_on_late(uv_timer_t *t)
+static void scrape_on_late(struct timer *t)
 {
 	scrape_fail(t->data, -ETIMEDOUT, "the request timed out");
 }
@@ -168,9 +164,8 @@ struct scrape *scrape_start(struct engine *engine, const struct scrape_target *t
 	s->head.headers = BUF_INIT(LIMIT_METRIC_HEAD);
 	exposition_init(&s->body, t->selector);
 	engine_hold(engine);
-	(void)uv_timer_init(engine->config.loop, &s->timer);
-	s->timer.data = s;
-	(void)uv_timer_start(&s->timer, scrape_on_late, LIMIT_SCRAPE_MS, 0);
+	timer_init(&s->timer, engine->config.loop, s);
+	timer_start(&s->timer, scrape_on_late, LIMIT_SCRAPE_MS);
 	s->get = container_get_open(engine, &target, &ops, s);
 	return s;
 }

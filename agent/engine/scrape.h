@@ -23,5 +23,5 @@ typedef void (*scrape_done)(void *arg, int status, int64_t sum, bool counter, co
 struct scrape;
 struct scrape *scrape_start(struct engine *engine, const struct scrape_target *t, scrape_done done,
 			    void *arg);
-/* Cancels the scrape. `done` is not called, and the selector is no longer used. */
+/* Cancels a scrape before its `done`. That is not called, and the selector is no longer used. */
 void scrape_cancel(struct scrape *s);

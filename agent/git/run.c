@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/limits/swarm/git.h"
 #include "base/str.h"
+#include "base/timer.h"
 
 #define BRANCHES "refs/heads/"
 #define IN_CHECKOUT "--git-dir=/git", "--work-tree=/tree", "-C", "/tree"
@@ -40,7 +41,7 @@ struct git_run {
 	struct checkout *checkout;
 
 	struct job job;
-	uv_timer_t timer;
+	struct timer timer;
 	enum step step;
 	struct tool *tool;
 	struct git_failure failure;
@@ -76,7 +77,7 @@ static void run_report(struct git_run *r)
 	done(r->arg, &result);
 }
 
-static void run_on_closed(uv_handle_t *timer)
+static void run_on_closed(struct timer *timer)
 {
 	auto_free struct git_run *r = container_of(timer, struct git_run, timer);
 
@@ -92,10 +93,10 @@ static void run_on_closed(uv_handle_t *timer)
 static void run_finish(struct git_run *r)
 {
 	run_report(r);
-	uv_close((uv_handle_t *)&r->timer, run_on_closed);
+	timer_close_then(&r->timer, run_on_closed);
 }
 
-static void run_on_timeout(uv_timer_t *timer)
+static void run_on_timeout(struct timer *timer)
 {
 	struct git_run *r = container_of(timer, struct git_run, timer);
 
@@ -316,8 +317,8 @@ static struct git_run *run_new(struct engine *engine, const struct git_request *
 		.job.done = run_on_prepared};
 	(void)git_server_init(&r->server, engine, request, &r->error);
 	engine_hold(engine);
-	(void)uv_timer_init(engine->config.loop, &r->timer);
-	(void)uv_timer_start(&r->timer, run_on_timeout, r->timeout_ms, 0);
+	timer_init(&r->timer, engine->config.loop, NULL);
+	timer_start(&r->timer, run_on_timeout, r->timeout_ms);
 	return r;
 }
 

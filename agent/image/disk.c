@@ -235,7 +235,7 @@ static void snapshots_on_dropped(void *arg, int status, const struct copies_size
 
 	d->drops_snapshots = false;
 	(void)disk_measure(d);
-	if (d->timer)
+	if (timer_is_active(&d->timer))
 		disk_collect_if_due(d);
 	engine_release(d->engine);
 }
@@ -254,7 +254,7 @@ static void disk_reclaim(struct disk *d)
 	engine_snapshots_prune(d->engine, snapshots_on_dropped, d);
 }
 
-static void disk_check(uv_timer_t *timer)
+static void disk_check(struct timer *timer)
 {
 	struct disk *d = timer->data;
 	const struct disk_sample s = disk_measure(d);
@@ -277,20 +277,9 @@ static void disk_check(uv_timer_t *timer)
 	d->changed(d->changed_arg);
 }
 
-static void disk_timer_closed(uv_handle_t *timer)
-{
-	const struct disk *d = timer->data;
-
-	free(timer);
-	engine_release(d->engine);
-}
-
 void disk_close(struct disk *d)
 {
-	if (!d->timer)
-		return;
-	engine_hold(d->engine);
-	uv_close((uv_handle_t *)TAKE_PTR(d->timer), disk_timer_closed);
+	timer_close(&d->timer);
 }
 
 void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *arg)
@@ -308,10 +297,8 @@ void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *
 	(void)fault_update(d, &s);
 	(void)exhausted_update(d, &s);
 	pressure_set(d, &s, pressure_of(d, &s));
-	d->timer = xmalloc(sizeof *d->timer);
-	(void)uv_timer_init(engine->config.loop, d->timer);
-	d->timer->data = d;
-	(void)uv_timer_start(d->timer, disk_check, disk_check_ms(), disk_check_ms());
+	timer_init(&d->timer, engine->config.loop, d);
+	timer_repeat(&d->timer, disk_check, disk_check_ms(), disk_check_ms());
 }
 
 void engine_disk_set(struct engine *engine, const struct disk_settings *settings)

@@ -6,6 +6,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/image/disk.h"
+#include "base/timer.h"
 
 /* A measurement. `used` excludes what is reserved for root, as in df(1). */
 struct disk_sample {
@@ -35,7 +36,7 @@ struct disk {
 	struct engine *engine;
 	struct disk_settings settings;
 	/* disk.c */
-	uv_timer_t *timer; /* NULL outside a swarm */
+	struct timer timer; /* is active only in a swarm */
 	void (*changed)(void *arg);
 	void *changed_arg;
 	bool full; /* usage has reached the high threshold, and not fallen below the low one */

@@ -13,7 +13,7 @@
 
 #define POLL_MS 100
 
-static void transfer_poll(uv_timer_t *timer)
+static void transfer_poll(struct timer *timer)
 {
 	struct transfer *t = container_of(timer, struct transfer, timer);
 
@@ -27,9 +27,9 @@ static void transfer_run(struct job *j)
 	j->status = t->kind->run(t, &j->err);
 }
 
-static void transfer_closed(uv_handle_t *h)
+static void transfer_closed(struct timer *timer)
 {
-	struct transfer *t = container_of(h, struct transfer, timer);
+	struct transfer *t = container_of(timer, struct transfer, timer);
 	struct engine *engine = t->all->engine;
 
 	event_labels_done(&t->labels);
@@ -44,7 +44,7 @@ static void transfer_begin(struct transfer *t)
 	t->all->running++;
 	if (t->kind->begin)
 		t->kind->begin(t);
-	(void)uv_timer_start(&t->timer, transfer_poll, POLL_MS, POLL_MS);
+	timer_repeat(&t->timer, transfer_poll, POLL_MS, POLL_MS);
 	engine_job_start(t->all->engine, &t->job, JOB_THREAD);
 }
 
@@ -66,7 +66,7 @@ static void transfer_ended(struct job *j)
 	transfers_advance(t->all);
 	t->kind->poll(t);
 	t->kind->ended(t, j->status, j->status < 0 ? &j->err : NULL);
-	uv_close((uv_handle_t *)&t->timer, transfer_closed);
+	timer_close_then(&t->timer, transfer_closed);
 }
 
 int transfers_admit(const struct transfers *all, const struct transfer_class *kind, struct err *e)
@@ -91,11 +91,11 @@ void transfer_start(struct transfers *all, const struct transfer_class *kind, st
 	DL_APPEND(all->first, t);
 	all->waiting++;
 	engine_hold(all->engine);
-	(void)uv_timer_init(loop, &t->timer);
+	timer_init(&t->timer, loop, NULL);
 	transfers_advance(all);
 }
 
-static void transfer_dropped(uv_timer_t *timer)
+static void transfer_dropped(struct timer *timer)
 {
 	struct transfer *t = container_of(timer, struct transfer, timer);
 
@@ -110,7 +110,7 @@ void transfer_cancel(struct transfer *t)
 		return;
 	t->state = TRANSFER_DROPPED;
 	t->all->waiting--;
-	(void)uv_timer_start(&t->timer, transfer_dropped, 0, 0);
+	timer_start(&t->timer, transfer_dropped, 0);
 }
 
 void transfers_cancel(struct transfers *all)

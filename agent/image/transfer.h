@@ -10,6 +10,7 @@
 #include "agent/engine/engine_usage.h"
 #include "agent/engine/image_event.h"
 #include "agent/engine/job.h"
+#include "base/timer.h"
 
 struct engine;
 struct transfer;
@@ -46,7 +47,7 @@ struct transfer {
 	enum transfer_state state;
 	int64_t begin_ns; /* when it was requested */
 	struct job job;
-	uv_timer_t timer;
+	struct timer timer;
 	struct event_labels labels; /* see transfer_labels_read() */
 };
 

@@ -12,11 +12,7 @@
 
 void mover_wake(struct mover_state *m, uint64_t ms)
 {
-	uv_timer_t *t = &m->timer;
-
-	if (!uv_is_closing((uv_handle_t *)t) &&
-	    (!uv_is_active((uv_handle_t *)t) || uv_timer_get_due_in(t) > ms))
-		(void)uv_timer_start(t, m->step, ms, 0);
+	timer_start_within(&m->timer, m->step, ms);
 }
 
 bool activity_is_stopping(const struct activity *x)

@@ -7,6 +7,7 @@
 #include "agent/engine/engine_exec.h"
 #include "agent/engine/engine_exec_owned.h"
 #include "base/limits/swarm/tools.h"
+#include "base/timer.h"
 #include "base/timers.h"
 #include "model/value/labels.h"
 
@@ -16,16 +17,16 @@ struct backup_command {
 	char id[ID_HOST_LEN + 1];
 	struct engine_attach *attach; /* NULL once the result is known */
 	bool starting;
-	uv_timer_t timer;
+	struct timer timer;
 	struct buf output; /* its end */
 	struct err err;
 	engine_done done;
 	void *arg;
 };
 
-static void command_on_closed(uv_handle_t *handle)
+static void command_on_closed(struct timer *timer)
 {
-	struct backup_command *c = container_of(handle, struct backup_command, timer);
+	struct backup_command *c = container_of(timer, struct backup_command, timer);
 
 	c->done(c->arg, c->err.code, &c->err);
 	buf_done(&c->output);
@@ -45,11 +46,11 @@ static void command_end(struct backup_command *c, int status, const char *how)
 			      n ? ": " : "", (int)n, output);
 	if (c->attach)
 		engine_attach_close(TAKE_PTR(c->attach));
-	if (c->starting || uv_is_closing((uv_handle_t *)&c->timer))
+	if (c->starting || timer_is_closed(&c->timer))
 		return;
 	if (c->err.code)
 		engine_exec_kill(c->engine, c->id);
-	uv_close((uv_handle_t *)&c->timer, command_on_closed);
+	timer_close_then(&c->timer, command_on_closed);
 }
 
 void backup_command_cancel(struct backup_command *c)
@@ -57,7 +58,7 @@ void backup_command_cancel(struct backup_command *c)
 	command_end(c, -ECANCELED, "was cancelled");
 }
 
-static void command_on_timeout(uv_timer_t *timer)
+static void command_on_timeout(struct timer *timer)
 {
 	command_end(container_of(timer, struct backup_command, timer), -ETIMEDOUT,
 		    "took too long and was killed");
@@ -134,10 +135,9 @@ int backup_command_start_in(struct activity *x, struct container *container, con
 	c->done = done;
 	c->arg = arg;
 	(void)snprintf(c->id, sizeof c->id, "%s", exec->id);
-	(void)uv_timer_init(x->engine->config.loop, &c->timer);
-	(void)uv_timer_start(
-		&c->timer, command_on_timeout,
-		(uint64_t)timer_ms(TIMER_BACKUP_COMMAND, LIMIT_BACKUP_COMMAND_S * 1000), 0);
+	timer_init(&c->timer, x->engine->config.loop, NULL);
+	timer_start(&c->timer, command_on_timeout,
+		    (uint64_t)timer_ms(TIMER_BACKUP_COMMAND, LIMIT_BACKUP_COMMAND_S * 1000));
 	engine_exec_own(exec);
 	engine_exec_start(x->engine, exec, command_on_started, c);
 	*ret = TAKE_PTR(c);

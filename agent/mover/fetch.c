@@ -30,6 +30,7 @@
 #include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/tools.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/restic_snapshot.h"
@@ -49,7 +50,7 @@ struct fetch {
 	int target_fd;              /* borrowed; what the current run writes to */
 	uint64_t restored_bytes;    /* by the earlier runs */
 	struct cancel cancel;
-	uv_timer_t timer;    /* watches the free space */
+	struct timer timer;  /* watches the free space */
 	uint64_t free_bytes; /* before the restore */
 	struct err failure;  /* `w.err` before the last job, which must not read that */
 	int64_t time;        /* of the snapshot */
@@ -189,9 +190,9 @@ static void fetch_finish(struct job *j)
 		(void)copy_remove(f->w.dir, NULL);
 }
 
-static void fetch_on_closed(uv_handle_t *handle)
+static void fetch_on_closed(struct timer *timer)
 {
-	struct fetch *f = container_of(handle, struct fetch, timer);
+	struct fetch *f = container_of(timer, struct fetch, timer);
 	struct volume_progress *progress = &f->w.x->result.progress;
 
 	progress->bytes = f->w.job.status == 0 ? progress->total : 0;
@@ -214,7 +215,7 @@ static void fetch_on_closed(uv_handle_t *handle)
 
 static void fetch_on_finished(struct job *j)
 {
-	uv_close((uv_handle_t *)&container_of(j, struct fetch, w.job)->timer, fetch_on_closed);
+	timer_close_then(&container_of(j, struct fetch, w.job)->timer, fetch_on_closed);
 }
 
 /* Ends a step. Returns true if the next may start, and otherwise finishes the activity. */
@@ -223,7 +224,7 @@ static bool fetch_advances(struct fetch *f, int status, const struct err *e, boo
 	f->w.restic = NULL;
 	if (!repository_work_fails(&f->w, status, e) && !last)
 		return true;
-	(void)uv_timer_stop(&f->timer);
+	timer_stop(&f->timer);
 	f->w.job = (struct job){.run = fetch_finish, .done = fetch_on_finished};
 	f->failure = f->w.err;
 	engine_job_start(f->w.x->engine, &f->w.job, JOB_THREAD);
@@ -293,7 +294,7 @@ static int total_space_check(const struct fetch *f, struct err *e)
 }
 
 /* restic reports no progress of a restore, so the loss of free space stands for it. */
-static void fetch_on_timer(uv_timer_t *timer)
+static void fetch_on_timer(struct timer *timer)
 {
 	struct fetch *f = container_of(timer, struct fetch, timer);
 	struct volume_progress *progress = &f->w.x->result.progress;
@@ -337,7 +338,7 @@ static void fetch_restore(struct fetch *f)
 	(void)fstat(f->target_fd, &st);
 	f->restored_bytes = f->w.x->result.progress.bytes;
 	f->free_bytes = free_bytes(f->target_fd);
-	(void)uv_timer_start(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
+	timer_repeat(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
 	repository_work_run(&f->w, &(struct restic_command){.op = RESTIC_RESTORE,
 							    .id = f->w.x->order.snapshot,
 							    .paths = paths,
@@ -517,7 +518,7 @@ static struct fetch *fetch_new(struct activity *x)
 	f->scratch_fd = -1;
 	f->repository = activity_repository_dir(x);
 	cancel_init(&f->cancel);
-	(void)uv_timer_init(x->engine->config.loop, &f->timer);
+	timer_init(&f->timer, x->engine->config.loop, NULL);
 	return f;
 }
 

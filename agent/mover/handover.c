@@ -23,6 +23,7 @@
 #include "base/limits/snapshot.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "model/service/volume_mark.h"
 #include "model/swarm/grant.h"
 #include "model/value/volume_kept.h"
@@ -34,8 +35,8 @@
 struct handover {
 	struct activity *x;
 	char *dir; /* of the copy, or NULL */
-	uv_timer_t timer;
-	uv_timer_cb attempt;
+	struct timer timer;
+	timer_fn attempt;
 	struct job job;
 	bool working, stopped;
 	struct strs claimed;
@@ -77,7 +78,7 @@ static int claim_take(struct handover *h, const char *name, struct err *e)
 	return rc < 0 ? err_wrap(e, "volume %s is in use", name) : 0;
 }
 
-static void handover_closed(uv_handle_t *timer)
+static void handover_closed(struct timer *timer)
 {
 	struct handover *h = timer->data;
 
@@ -96,7 +97,7 @@ static void handover_closed(uv_handle_t *timer)
 static void handover_end(struct handover *h)
 {
 	h->working = true;
-	uv_close((uv_handle_t *)&h->timer, handover_closed);
+	timer_close_then(&h->timer, handover_closed);
 }
 
 /* Reports the job's error, if any, and schedules the next attempt. */
@@ -112,7 +113,7 @@ static void handover_again(struct handover *h, enum volume_outcome outcome, uint
 		claims_release(h);
 	activity_set(h->x, outcome, &h->job.err);
 	h->job.err = ERR_INIT;
-	(void)uv_timer_start(&h->timer, h->attempt, ms, 0);
+	timer_start(&h->timer, h->attempt, ms);
 }
 
 static void handover_work(struct handover *h, void (*run)(struct job *j),
@@ -123,16 +124,15 @@ static void handover_work(struct handover *h, void (*run)(struct job *j),
 	engine_job_start(h->x->engine, &h->job, JOB_THREAD);
 }
 
-static void handover_start(struct activity *x, uv_timer_cb attempt)
+static void handover_start(struct activity *x, timer_fn attempt)
 {
 	struct handover *h = x->state = xcalloc(1, sizeof *h);
 
 	h->x = x;
 	h->dir = x->order.copy ? activity_copy_dir(x) : NULL;
-	(void)uv_timer_init(x->engine->config.loop, &h->timer);
-	h->timer.data = h;
+	timer_init(&h->timer, x->engine->config.loop, h);
 	h->attempt = attempt;
-	(void)uv_timer_start(&h->timer, attempt, 0, 0);
+	timer_start(&h->timer, attempt, 0);
 }
 
 static void handover_stop(struct activity *x)
@@ -230,7 +230,7 @@ static void prepare_checked(struct job *j)
 		prepare_image_get(handover_of(j));
 }
 
-static void prepare_attempt(uv_timer_t *timer)
+static void prepare_attempt(struct timer *timer)
 {
 	handover_work(timer->data, prepare_run, prepare_checked);
 }
@@ -320,7 +320,7 @@ static void install_done(struct job *j)
 	handover_end(h);
 }
 
-static void install_attempt(uv_timer_t *timer)
+static void install_attempt(struct timer *timer)
 {
 	struct handover *h = timer->data;
 	uint64_t lease_ms = lease_remaining_ms(h->x);
@@ -409,7 +409,7 @@ static void retire_done(struct job *j)
 	handover_persist(j);
 }
 
-static void retire_attempt(uv_timer_t *timer)
+static void retire_attempt(struct timer *timer)
 {
 	struct handover *h = timer->data;
 
@@ -435,7 +435,7 @@ static void discard_run(struct job *j)
 	j->status = dir ? copy_remove(dir, &j->err) : 0;
 }
 
-static void discard_attempt(uv_timer_t *timer)
+static void discard_attempt(struct timer *timer)
 {
 	handover_work(timer->data, discard_run, handover_persist);
 }
@@ -521,7 +521,7 @@ static void expire_listed(void *arg, int status, const struct volumes *found, co
 	engine_volumes_remove(h->x->engine, &names, expire_removed, h);
 }
 
-static void expire_attempt(uv_timer_t *timer)
+static void expire_attempt(struct timer *timer)
 {
 	struct handover *h = timer->data;
 

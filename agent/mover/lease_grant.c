@@ -8,6 +8,7 @@
 #include "agent/mover/mover_impl.h"
 #include "base/clock_boot.h"
 #include "base/limits/swarm/volumes.h"
+#include "base/timer.h"
 
 #define SAFE_MS (LIMIT_WRITER_LEASE_MS + LIMIT_WRITER_MARGIN_MS)
 #define SAVE_POLL_MS 10
@@ -15,7 +16,7 @@
 struct granter {
 	struct activity *activity;
 	struct stream *stream; /* or NULL */
-	uv_timer_t timer;      /* until the lease has lapsed */
+	struct timer timer;    /* until the lease has lapsed */
 	bool announced;        /* the holder has announced its shutdown on this stream */
 	bool requested;        /* it waits for a grant */
 };
@@ -62,7 +63,7 @@ static void request_answer(struct granter *g)
 	(void)stream_send_copy(g->stream, LEASE_FRAME_GRANT, "", 0);
 }
 
-static void granter_step(uv_timer_t *timer)
+static void granter_step(struct timer *timer)
 {
 	struct granter *g = container_of(timer, struct granter, timer);
 	struct activity *x = g->activity;
@@ -73,9 +74,9 @@ static void granter_step(uv_timer_t *timer)
 		request_answer(g);
 	left_ms = grant_remaining_ms(x, x->order.id, SAFE_MS, LIMIT_WRITER_BOOT_MS);
 	if (g->requested)
-		(void)uv_timer_start(timer, granter_step, SAVE_POLL_MS, 0);
+		timer_start(timer, granter_step, SAVE_POLL_MS);
 	else if (left_ms)
-		(void)uv_timer_start(timer, granter_step, left_ms, 0);
+		timer_start(timer, granter_step, left_ms);
 	/* No leader, of whatever version, fails over unless the lease has lapsed. */
 	lapsed = x->result.shutdown ? x->result.shutdown == LEASE_RETURNED : !left_ms;
 	if (x->result.lapsed == lapsed)
@@ -154,14 +155,14 @@ static void granter_start(struct activity *x)
 	}
 	m->granted_ms.n = kept;
 	g->activity = x;
-	(void)uv_timer_init(x->engine->config.loop, &g->timer);
+	timer_init(&g->timer, x->engine->config.loop, NULL);
 	granter_step(&g->timer);
 	activity_report(x); /* a restarted only manager waits for that */
 }
 
-static void granter_free(uv_handle_t *timer)
+static void granter_free(struct timer *timer)
 {
-	free(container_of((uv_timer_t *)timer, struct granter, timer));
+	free(container_of(timer, struct granter, timer));
 }
 
 static void granter_stop(struct activity *x)
@@ -170,7 +171,7 @@ static void granter_stop(struct activity *x)
 
 	if (g->stream)
 		stream_leave(g->stream, -ESHUTDOWN, "the standby has stopped granting the lease");
-	uv_close((uv_handle_t *)&g->timer, granter_free);
+	timer_close_then(&g->timer, granter_free);
 	activity_end(x, 0, NULL);
 }
 

@@ -16,6 +16,7 @@
 #include "base/clock_boot.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
+#include "base/timer.h"
 
 #define STEP_MS 250
 #define RENEW_MS 1000
@@ -24,7 +25,7 @@
 
 struct holder {
 	struct activity *activity;
-	uv_timer_t timer;
+	struct timer timer;
 	struct stream *stream; /* or NULL */
 	bool awaits_grant;
 	uint64_t announced_ms; /* when the first request that followed an announcement was sent, or
@@ -144,9 +145,9 @@ static void holder_report(struct holder *h, uint64_t now)
 
 /* ---- The activity ---- */
 
-static void holder_free(uv_handle_t *timer)
+static void holder_free(struct timer *timer)
 {
-	free(container_of((uv_timer_t *)timer, struct holder, timer));
+	free(container_of(timer, struct holder, timer));
 }
 
 static bool orders_overlap(const struct volume_order *a, const struct volume_order *b)
@@ -174,7 +175,7 @@ static bool holder_awaits_retirement(const struct activity *x)
 }
 
 /* A withdrawn order stays on disk until the shims are released, so the next daemon can finish. */
-static void holder_end_step(uv_timer_t *timer)
+static void holder_end_step(struct timer *timer)
 {
 	struct activity *x = container_of(timer, struct holder, timer)->activity;
 
@@ -182,14 +183,14 @@ static void holder_end_step(uv_timer_t *timer)
 	    engine_writers_release(x->engine, x->order.id))
 		x->binding = ACTIVITY_UNBOUND;
 	if (activity_is_withdrawn(x) && x->binding != ACTIVITY_UNBOUND && !x->engine->closing) {
-		(void)uv_timer_start(timer, holder_end_step, STEP_MS, 0);
+		timer_start(timer, holder_end_step, STEP_MS);
 		return;
 	}
-	uv_close((uv_handle_t *)timer, holder_free);
+	timer_close_then(timer, holder_free);
 	activity_end(x, 0, NULL);
 }
 
-static void holder_step(uv_timer_t *timer)
+static void holder_step(struct timer *timer)
 {
 	struct holder *h = container_of(timer, struct holder, timer);
 	struct activity *x = h->activity;
@@ -221,8 +222,8 @@ static void holder_start(struct activity *x)
 		(void)lease_shutdown_raise(x, LEASE_HOLDER_SHUTDOWN);
 	if (x->binding == ACTIVITY_BOUND)
 		holder_renew(h);
-	(void)uv_timer_init(x->engine->config.loop, &h->timer);
-	(void)uv_timer_start(&h->timer, holder_step, 0, STEP_MS);
+	timer_init(&h->timer, x->engine->config.loop, NULL);
+	timer_repeat(&h->timer, holder_step, 0, STEP_MS);
 }
 
 static void holder_stop(struct activity *x)
@@ -232,7 +233,7 @@ static void holder_stop(struct activity *x)
 	if (h->stream)
 		stream_leave(TAKE_PTR(h->stream), 0, NULL);
 	if (activity_is_withdrawn(x)) /* the other new orders may not have been applied yet */
-		(void)uv_timer_start(&h->timer, holder_end_step, 0, 0);
+		timer_start(&h->timer, holder_end_step, 0);
 	else
 		holder_end_step(&h->timer);
 }

@@ -304,7 +304,7 @@ static void report_step(struct mover_state *m)
 	free(all.results.v);
 }
 
-static void mover_step(uv_timer_t *timer)
+static void mover_step(struct timer *timer)
 {
 	struct mover_state *m = container_of(timer, struct mover_state, timer);
 	const struct engine_mover_link *link = &m->engine->mover->link;
@@ -356,7 +356,7 @@ static struct mover_state *mover_state_new(struct engine *engine)
 
 	m->engine = engine;
 	m->dir = mover_dir(engine);
-	(void)uv_timer_init(engine->config.loop, &m->timer);
+	timer_init(&m->timer, engine->config.loop, NULL);
 	m->step = mover_step;
 	m->opened_ms = clock_boot_ms();
 	return engine->mover->state = m;
@@ -539,28 +539,15 @@ void mover_open(struct engine *engine)
 	mover_step(&m->timer); /* a lease must be in force before a container starts */
 }
 
-static void mover_closed(uv_handle_t *timer)
-{
-	engine_release(container_of((uv_timer_t *)timer, struct mover_state, timer)->engine);
-}
-
-static void shutdown_closed(uv_handle_t *timer)
-{
-	engine_release(((struct mover_state *)timer->data)->engine);
-}
-
 void mover_close(struct engine *engine)
 {
 	struct mover_state *m = engine->mover->state;
 
 	if (!m)
 		return;
-	engine_hold(engine);
-	uv_close((uv_handle_t *)&m->timer, mover_closed);
-	if (m->shutdown) {
-		engine_hold(engine);
-		uv_close((uv_handle_t *)&m->shutdown->timer, shutdown_closed);
-	}
+	timer_close(&m->timer);
+	if (m->shutdown)
+		timer_close(&m->shutdown->timer);
 	activities_interrupt(m);
 }
 

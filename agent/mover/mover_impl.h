@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/mover/activity.h"
+#include "base/timer.h"
 
 /* What has changed since the latest report. A later value includes the earlier ones. */
 enum report_need { REPORT_NOTHING, REPORT_PROGRESS, REPORT_OUTCOME };
@@ -15,9 +16,9 @@ struct mover_state {
 	struct volume_orders context; /* the latest orders, without their list */
 	enum trust_phase trust;
 	struct activity *activities;
-	size_t stopping;  /* those for which activity_is_stopping() */
-	uv_timer_t timer; /* runs `step` */
-	uv_timer_cb step;
+	size_t stopping;    /* those for which activity_is_stopping() */
+	struct timer timer; /* runs `step` */
+	timer_fn step;
 	uint64_t reported_ms;
 	enum report_need report;
 
@@ -38,7 +39,7 @@ struct mover_state {
 
 	/* A shutdown of the host (shutdown.c). It never ends, except with the daemon. */
 	struct mover_shutdown {
-		uv_timer_t timer;
+		struct timer timer;
 		uint64_t began_ms;
 		uint64_t writing_ms, busy_ms; /* when a writer last ran; when a copy last did */
 		void (*announced)(void *arg); /* NULL once it has been called */

@@ -57,7 +57,7 @@ void pass_end(struct pass *p, const struct err *why)
 		tool_kill(p->tool);
 	cancel_signal(&p->cancel);
 	uv_close((uv_handle_t *)&p->pipe, handle_closed);
-	uv_close((uv_handle_t *)&p->timer, handle_closed);
+	timer_close(&p->timer);
 }
 
 static void failure_set(struct err *ret, const char *text)
@@ -200,7 +200,7 @@ static void stream_on_closed(struct stream *s, const struct err *why, void *data
 }
 
 /* A paused stream delivers no pings. It is rsync that is slow then, and its peer has a timeout. */
-static void timer_on_tick(uv_timer_t *timer)
+static void timer_on_tick(struct timer *timer)
 {
 	struct pass *p = timer->data;
 	struct err e;
@@ -224,11 +224,11 @@ void pass_open(struct pass *p, struct stream *accepted)
 
 	p->changed = BUF_INIT(LIMIT_PASS_CHANGED);
 	p->tool_fd = -1;
-	p->holds = 2; /* for the handles */
+	p->holds = 1; /* for the pipe */
 	cancel_init(&p->cancel);
 	(void)uv_pipe_init(loop, &p->pipe, 0);
-	(void)uv_timer_init(loop, &p->timer);
-	p->pipe.data = p->timer.data = p;
+	timer_init(&p->timer, loop, p);
+	p->pipe.data = p;
 	p->stream = accepted;
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0) {
 		(void)err_sys(&e, "cannot create a socket for rsync");
@@ -237,7 +237,7 @@ void pass_open(struct pass *p, struct stream *accepted)
 	}
 	p->tool_fd = ends[1];
 	(void)uv_pipe_open(&p->pipe, ends[0]);
-	(void)uv_timer_start(&p->timer, timer_on_tick, TICK_MS, TICK_MS);
+	timer_repeat(&p->timer, timer_on_tick, TICK_MS, TICK_MS);
 	stream_on_drain(NULL, p);
 	if (accepted)
 		stream_start(accepted, &ops, p);

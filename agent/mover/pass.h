@@ -17,6 +17,7 @@
 #include "agent/mover/files/patch.h"
 #include "agent/tool/tool.h"
 #include "base/cancel.h"
+#include "base/timer.h"
 
 /*
  * These numbers are on the wire. Never change them. A *message* holds two 64-bit numbers, and from
@@ -79,7 +80,7 @@ struct pass {
 	/* Private to pass.c. */
 	struct stream *stream;
 	uv_pipe_t pipe; /* our end of rsync's socket */
-	uv_timer_t timer;
+	struct timer timer;
 	int tool_fd; /* the other end, until rsync has it */
 	struct tool *tool;
 	char *cause; /* the first error that rsync has met on this node */

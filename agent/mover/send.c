@@ -22,6 +22,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "base/stream/backoff.h"
+#include "base/timer.h"
 #include "base/timers.h"
 
 #define MOVE_RETRY_MS 10 /* the first delays of the backoff */
@@ -41,7 +42,7 @@ struct sender {
 	struct activity *activity;
 	char *source; /* DATA-ROOT/volumes, or the snapshot */
 	char *scans;  /* the directory of the latest scan */
-	uv_timer_t timer;
+	struct timer timer;
 	struct backoff backoff;
 	uint64_t failing_ms; /* since when the other node cannot be reached, or 0 */
 	size_t claimed;      /* volumes of the order */
@@ -323,7 +324,7 @@ static void attempt_on_exited(struct pass *p)
 
 /* ---- The activity ---- */
 
-static void sender_on_closed(uv_handle_t *timer)
+static void sender_on_closed(struct timer *timer)
 {
 	auto_free struct sender *s = timer->data;
 	struct activity *x = s->activity;
@@ -340,10 +341,10 @@ static void sender_end(struct sender *s, const struct err *result)
 {
 	s->err = *result;
 	s->stopping = true;
-	uv_close((uv_handle_t *)&s->timer, sender_on_closed);
+	timer_close_then(&s->timer, sender_on_closed);
 }
 
-static void attempt_start(uv_timer_t *timer);
+static void attempt_start(struct timer *timer);
 
 static void attempt_schedule(struct sender *s, uint64_t delay_ms)
 {
@@ -351,7 +352,7 @@ static void attempt_schedule(struct sender *s, uint64_t delay_ms)
 
 	if (s->now.next_ms > now_ms && s->final == FINAL_NONE)
 		delay_ms = MAX_OF(delay_ms, s->now.next_ms - now_ms);
-	(void)uv_timer_start(&s->timer, attempt_start, delay_ms, 0);
+	timer_start(&s->timer, attempt_start, delay_ms);
 }
 
 static void attempt_failed(struct sender *s, const struct err *e)
@@ -462,7 +463,7 @@ static int volumes_reserve(struct sender *s, struct err *e)
 	return 0;
 }
 
-static void attempt_start(uv_timer_t *timer)
+static void attempt_start(struct timer *timer)
 {
 	static const struct pass_ops ops = {.message = attempt_on_message,
 					    .poll = progress_report,
@@ -504,8 +505,7 @@ static void send_start(struct activity *x)
 		s->backoff.min_ms = MOVE_RETRY_MS;
 		s->backoff.max_ms = LIMIT_MOVE_BACKOFF_MS;
 	}
-	(void)uv_timer_init(x->engine->config.loop, &s->timer);
-	s->timer.data = s;
+	timer_init(&s->timer, x->engine->config.loop, s);
 	attempt_schedule(s, 0);
 }
 

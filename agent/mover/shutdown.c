@@ -91,7 +91,7 @@ static enum shutdown_wait activity_step(struct activity *x)
 	return activity_is_saved(x) ? WAIT_NOTHING : WAIT_MANAGERS;
 }
 
-static void shutdown_step(uv_timer_t *timer)
+static void shutdown_step(struct timer *timer)
 {
 	struct mover_state *m = timer->data;
 	struct mover_shutdown *s = m->shutdown;
@@ -119,7 +119,7 @@ static void shutdown_step(uv_timer_t *timer)
 			log_warn("the standby of %s.%llu has no last copy, so the slot will wait "
 				 "for this node",
 				 x->order.service_name, (unsigned long long)x->order.slot);
-	(void)uv_timer_stop(&s->timer);
+	timer_stop(&s->timer);
 	s->done(s->arg);
 }
 
@@ -141,7 +141,6 @@ void engine_mover_shutdown(struct engine *engine, void (*announced)(void *arg),
 					       .announced = announced,
 					       .done = done,
 					       .arg = arg};
-	(void)uv_timer_init(engine->config.loop, &m->shutdown->timer);
-	m->shutdown->timer.data = m;
-	(void)uv_timer_start(&m->shutdown->timer, shutdown_step, 0, STEP_MS);
+	timer_init(&m->shutdown->timer, engine->config.loop, m);
+	timer_repeat(&m->shutdown->timer, shutdown_step, 0, STEP_MS);
 }

@@ -28,6 +28,7 @@
 #include "base/limits/swarm/verification.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "base/timers.h"
 #include "model/host/health.h"
 #include "model/swarm/verification.h"
@@ -62,7 +63,7 @@ struct verify {
 	void *query; /* to the registry */
 	struct job job;
 	struct engine_attach *attach;
-	uv_timer_t timer;
+	struct timer timer;
 	int64_t began_ns;   /* monotonic; when the present wait or measurement began */
 	int64_t ready_ns;   /* monotonic; when the container first passed its probes, or 0 */
 	int64_t command_ns; /* monotonic; when the command may run next */
@@ -99,7 +100,7 @@ static void verify_job_start(struct verify *v, void (*run)(struct job *j),
 
 /* ---- The cleanup ---- */
 
-static void verify_on_closed(uv_handle_t *timer)
+static void verify_on_closed(struct timer *timer)
 {
 	struct verify *v = timer->data;
 
@@ -143,7 +144,7 @@ static void cleanup_done(struct job *j)
 
 	if (j->status < 0 && !v->err.code)
 		v->err = j->err;
-	uv_close((uv_handle_t *)&v->timer, verify_on_closed);
+	timer_close_then(&v->timer, verify_on_closed);
 }
 
 /* Names the first omitted mount, because it may have had the application's configuration. */
@@ -205,7 +206,7 @@ static void verify_finish(struct verify *v)
 	struct container *c = verify_container(v);
 
 	v->pending = true;
-	(void)uv_timer_stop(&v->timer);
+	timer_stop(&v->timer);
 	if (c)
 		engine_container_remove(v->x->engine, c, true, true, verify_on_removed, v);
 	else
@@ -426,7 +427,7 @@ static int container_poll(const struct verify *v, const struct container *c, str
 	return 0;
 }
 
-static void verify_on_poll(uv_timer_t *timer)
+static void verify_on_poll(struct timer *timer)
 {
 	struct verify *v = timer->data;
 	struct container *c = verify_container(v);
@@ -483,7 +484,7 @@ static void verify_on_started(void *arg, int status, const struct err *e)
 	if (!verify_advances(v, status, "cannot start the container: ", e))
 		return;
 	v->report.start_ns = verify_elapsed_ns(v);
-	(void)uv_timer_start(&v->timer, verify_on_poll, 0, POLL_MS);
+	timer_repeat(&v->timer, verify_on_poll, 0, POLL_MS);
 }
 
 static void verify_on_created(void *arg, int status, const struct container *created,
@@ -600,7 +601,7 @@ static int verify_on_listed(void *arg, const struct restic_snapshots *list,
 
 /* ---- Starting ---- */
 
-static void verify_on_begin(uv_timer_t *timer);
+static void verify_on_begin(struct timer *timer);
 
 static void verify_on_image_progress(void *arg, const char *text, bool grown)
 {
@@ -618,8 +619,7 @@ static void verify_on_image(void *arg, int status, const char *id, const struct 
 	if (status == -EAGAIN && !v->err.code &&
 	    verify_elapsed_ns(v) < limit_ns(LIMIT_VERIFICATION_START_S)) {
 		v->pending = false;
-		(void)uv_timer_start(&v->timer, verify_on_begin,
-				     (uint64_t)(limit_ns(1) / NS_PER_MS), 0);
+		timer_start(&v->timer, verify_on_begin, (uint64_t)(limit_ns(1) / NS_PER_MS));
 		return;
 	}
 	if (!verify_advances(v, status, "cannot get the image: ", e))
@@ -631,7 +631,7 @@ static void verify_on_image(void *arg, int status, const char *id, const struct 
 	v->fetch = fetch_trial_start(v->x, &ops, v);
 }
 
-static void verify_on_begin(uv_timer_t *timer)
+static void verify_on_begin(struct timer *timer)
 {
 	static const struct task_image_ops ops = {.progress = verify_on_image_progress,
 						  .done = verify_on_image};
@@ -648,7 +648,7 @@ static void verify_on_begin(uv_timer_t *timer)
 					     &v->node, &v->hold, &ops, v);
 	} else if (verify_elapsed_ns(v) < limit_ns(LIMIT_VERIFICATION_COMMAND_S)) {
 		/* verify_containers_remove() is removing the one of the previous daemon. */
-		(void)uv_timer_start(timer, verify_on_begin, POLL_MS, 0);
+		timer_start(timer, verify_on_begin, POLL_MS);
 	} else {
 		(void)err_set(&e, -EEXIST, "container %s exists already; remove it", v->name);
 	}
@@ -672,9 +672,8 @@ static void verify_start(struct activity *x)
 				     .architecture = v->uts.machine};
 	v->output = BUF_INIT(4 * (size_t)LIMIT_VERIFICATION_OUTPUT);
 	v->began_ns = clock_mono_ns();
-	(void)uv_timer_init(x->engine->config.loop, &v->timer);
-	v->timer.data = v;
-	(void)uv_timer_start(&v->timer, verify_on_begin, 0, 0);
+	timer_init(&v->timer, x->engine->config.loop, v);
+	timer_start(&v->timer, verify_on_begin, 0);
 }
 
 static void verify_stop(struct activity *x)

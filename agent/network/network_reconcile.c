@@ -44,17 +44,17 @@ static char *owner_of(const struct engine_network_live *net)
 
 /* ---- Scheduling ---- */
 
-static void on_next(uv_timer_t *timer);
+static void on_next(struct timer *timer);
 
 static void wake_at(struct networks *nets, uint64_t at_ms)
 {
 	struct reconciler *r = &nets->reconciler;
 	const uint64_t now = uv_now(nets->loop);
 
-	if (nets->closing || (uv_is_active((uv_handle_t *)&r->next) && r->next_ms <= at_ms))
+	if (nets->closing || (timer_is_active(&r->next) && r->next_ms <= at_ms))
 		return;
 	r->next_ms = at_ms;
-	(void)uv_timer_start(&r->next, on_next, at_ms > now ? at_ms - now : 0, 0);
+	timer_start(&r->next, on_next, at_ms > now ? at_ms - now : 0);
 }
 
 /* Searches from the end of the list, because a new time is usually the latest. */
@@ -239,7 +239,7 @@ static void pass_start(struct engine_network_live *net, bool repair, bool thorou
 }
 
 /* Starts the check that is due first. One runs at a time, to keep the thread pool free. */
-static void on_next(uv_timer_t *timer)
+static void on_next(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct engine_network_live *first = nets->reconciler.due;
@@ -348,7 +348,7 @@ void network_reconcile_close(struct networks *nets, uv_close_cb closed)
 		uv_close((uv_handle_t *)&r->poll, closed);
 	fd_close_at(&r->epoll);
 	fd_close_at(&r->monitor);
-	uv_close((uv_handle_t *)&r->next, closed);
+	timer_close(&r->next);
 }
 
 void network_reconcile_warnings(const struct networks *nets, struct strs *ret)

@@ -26,7 +26,7 @@ struct restore {
 	bool if_broken, quiet;
 };
 
-static void on_pause(uv_timer_t *timer);
+static void on_pause(struct timer *timer);
 
 static void rules_retry_later(struct networks *nets, const struct err *e)
 {
@@ -36,7 +36,7 @@ static void rules_retry_later(struct networks *nets, const struct err *e)
 		log_error("networks: %s; retrying", err_text(e));
 	k->failing = true;
 	if (!nets->closing)
-		(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_AGAIN_MS, 0);
+		timer_start(&k->pause, on_pause, LIMIT_RULES_AGAIN_MS);
 }
 
 /*
@@ -259,10 +259,10 @@ static void rules_on_change(uv_poll_t *poll, int status, int events)
 	/* This comes second, or restoring our table would wait for it to run iptables. */
 	if (others)
 		network_maintain(nets, true);
-	(void)uv_timer_start(&k->pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
+	timer_start(&k->pause, on_pause, LIMIT_RULES_PAUSE_MS);
 }
 
-static void on_pause(uv_timer_t *timer)
+static void on_pause(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct rules_state *k = &nets->rules;
@@ -271,7 +271,7 @@ static void on_pause(uv_timer_t *timer)
 		return;
 	due_work_start(nets);
 	if (k->due.own || k->due.others || k->check || k->passing)
-		(void)uv_timer_start(timer, on_pause, LIMIT_RULES_PAUSE_MS, 0);
+		timer_start(timer, on_pause, LIMIT_RULES_PAUSE_MS);
 	if (k->watch.fd >= 0)
 		(void)uv_poll_start(&k->poll, UV_READABLE, rules_on_change);
 }
@@ -279,8 +279,8 @@ static void on_pause(uv_timer_t *timer)
 void network_rules_schedule(struct networks *nets)
 {
 	nets->rules.due.others = true;
-	if (!nets->closing && !uv_is_active((uv_handle_t *)&nets->rules.pause))
-		(void)uv_timer_start(&nets->rules.pause, on_pause, LIMIT_RULES_PAUSE_MS, 0);
+	if (!nets->closing && !timer_is_active(&nets->rules.pause))
+		timer_start(&nets->rules.pause, on_pause, LIMIT_RULES_PAUSE_MS);
 }
 
 void network_rules_retry(struct networks *nets)
@@ -333,5 +333,5 @@ void network_rules_close(struct networks *nets, uv_close_cb closed)
 
 	if (k->watch.fd >= 0)
 		uv_close((uv_handle_t *)&k->poll, closed);
-	uv_close((uv_handle_t *)&k->pause, closed);
+	timer_close(&k->pause);
 }

@@ -258,7 +258,7 @@ static void overlays_settle(struct networks *nets)
  * Removes the endpoints of containers that no longer exist. Runs in the first event loop iteration,
  * when the engine has restored its containers.
  */
-static void on_settle(uv_timer_t *timer)
+static void on_settle(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct net_sandbox *sandbox, *next;
@@ -335,7 +335,7 @@ static void running_restore(struct networks *nets)
 	}
 }
 
-static void on_period(uv_timer_t *timer)
+static void on_period(struct timer *timer)
 {
 	network_rules_retry(timer->data);
 	policy_retry(timer->data);
@@ -416,14 +416,14 @@ int networks_open(struct engine *engine,
 	encryption_open(nets, config->data_root);
 	encryption_tester_open(nets);
 	tunnel_tester_open(nets);
-	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
+	timer_start(&nets->settle, on_settle, 0);
 	running_restore(nets);
 	network_sweep(nets);
 	raise_all(nets);
 	network_flows_forget(nets);
 	network_maintain(nets, true);
 	network_reconcile_open(nets);
-	(void)uv_timer_start(&nets->period, on_period, period, period);
+	timer_repeat(&nets->period, on_period, period, period);
 	return 0;
 }
 
@@ -453,18 +453,18 @@ static void networks_on_handle_closed(uv_handle_t *handle)
 
 static void networks_idle(struct networks *nets)
 {
-	if (!nets->closing || nets->busy || uv_is_closing((uv_handle_t *)&nets->settle))
+	if (!nets->closing || nets->busy || timer_is_closed(&nets->settle))
 		return;
-	uv_close((uv_handle_t *)&nets->tick, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->flow_cleanup.pause, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->registration_timer, networks_on_handle_closed);
-	encryption_close(nets, networks_on_handle_closed);
-	encryption_tester_close(nets, networks_on_handle_closed);
+	timer_close(&nets->tick);
+	timer_close(&nets->flow_cleanup.pause);
+	timer_close(&nets->registration_timer);
+	encryption_close(nets);
+	encryption_tester_close(nets);
 	tunnel_tester_close(nets, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->save, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->defer, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->period, networks_on_handle_closed);
-	uv_close((uv_handle_t *)&nets->settle, networks_on_handle_closed);
+	timer_close(&nets->save);
+	timer_close(&nets->defer);
+	timer_close(&nets->period);
+	timer_close(&nets->settle);
 	uv_close((uv_handle_t *)&nets->relay6to4, networks_on_handle_closed);
 	network_rules_close(nets, networks_on_handle_closed);
 	network_reconcile_close(nets, networks_on_handle_closed);

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "model/proxy/access_entry.h"
 
 #define PAUSE_MS 100
@@ -35,7 +36,7 @@ struct access_log {
 	struct engine *engine;
 	struct proxy *proxy; /* NULL once it is closed */
 	struct fd_watch *fifo;
-	uv_timer_t pause;
+	struct timer pause;
 	int64_t day; /* the first that the last write has kept */
 	int error;   /* of the last write */
 
@@ -101,14 +102,14 @@ static void batch_write(void *arg)
 	l->result = access_files_append(l->path, l->batch.p, l->batch.len, l->day, &l->written);
 }
 
-static void batch_on_pause_end(uv_timer_t *timer)
+static void batch_on_pause_end(struct timer *timer)
 {
 	const struct access_log *l = timer->data;
 
 	fd_watch_enable(l->fifo, true);
 }
 
-static void access_log_free(uv_handle_t *timer);
+static void access_log_free(struct timer *timer);
 
 static void batch_on_written(void *arg)
 {
@@ -128,9 +129,9 @@ static void batch_on_written(void *arg)
 		drops_save(l);
 	buf_done(&l->batch);
 	if (l->proxy)
-		(void)uv_timer_start(&l->pause, batch_on_pause_end, PAUSE_MS, 0);
+		timer_start(&l->pause, batch_on_pause_end, PAUSE_MS);
 	else
-		uv_close((uv_handle_t *)&l->pause, access_log_free);
+		timer_close_then(&l->pause, access_log_free);
 }
 
 static int64_t first_kept_day(const struct access_log *l)
@@ -150,7 +151,7 @@ static void batch_start(struct access_log *l)
 	if (l->writing)
 		return;
 	fd_watch_enable(l->fifo, false);
-	(void)uv_timer_stop(&l->pause);
+	timer_stop(&l->pause);
 	l->batch = BUF_INIT(2 * (size_t)LIMIT_ACCESS_PIPE);
 	l->batch_lost = l->drops.lost;
 	if (l->batch_lost)
@@ -221,8 +222,7 @@ int access_log_open(struct proxy *p, struct err *e)
 	l->engine = p->engine;
 	l->proxy = p;
 	l->path = engine_access_log_path(p->engine);
-	(void)uv_timer_init(p->engine->config.loop, &l->pause);
-	l->pause.data = l;
+	timer_init(&l->pause, p->engine->config.loop, l);
 	engine_hold(p->engine);
 	p->access = l;
 	return 0;
@@ -236,7 +236,7 @@ static void files_remove(void *path)
 		log_warn("proxy: cannot delete the access log: %s", err_text(&e));
 }
 
-static void access_log_free(uv_handle_t *timer)
+static void access_log_free(struct timer *timer)
 {
 	struct access_log *l = timer->data;
 
@@ -257,7 +257,7 @@ void access_log_close(struct proxy *p)
 	fd_watch_free(l->fifo);
 	fd_watch_free(l->query);
 	if (!l->writing)
-		uv_close((uv_handle_t *)&l->pause, access_log_free);
+		timer_close_then(&l->pause, access_log_free);
 }
 
 void access_log_remove(struct engine *engine)

@@ -237,7 +237,7 @@ static void proxy_ports_step(struct proxy *p, uint64_t now_ms)
 	}
 }
 
-static void proxy_on_wake(uv_timer_t *timer);
+static void proxy_on_wake(struct timer *timer);
 
 /* Checks one new certificate in this turn of the event loop. Returns false if there is none. */
 static bool proxy_certificate_step(struct proxy *p)
@@ -248,7 +248,7 @@ static bool proxy_certificate_step(struct proxy *p)
 	if (rc < 0)
 		log_warn("proxy: %s", err_text(&e));
 	if (rc != 0) /* Without a delay, libuv before 1.45 runs the timer again in the same turn. */
-		(void)uv_timer_start(&p->wake, proxy_on_wake, 1, 0);
+		timer_start(&p->wake, proxy_on_wake, 1);
 	return rc != 0;
 }
 
@@ -297,7 +297,7 @@ static bool proxy_step(struct proxy *p, uint64_t now_ms)
 	return !p->admin && !p->starting;
 }
 
-static void proxy_on_wake(uv_timer_t *timer)
+static void proxy_on_wake(struct timer *timer)
 {
 	struct proxy *p = timer->data;
 	uint64_t now_ms = clock_mono_ms(), next_ms = UINT64_MAX;
@@ -321,17 +321,17 @@ static void proxy_on_wake(uv_timer_t *timer)
 		next_ms = p->bind_after_ms;
 	if (p->reload_due && p->start_after_ms > now_ms)
 		next_ms = MIN_OF(next_ms, p->start_after_ms);
-	if (next_ms != UINT64_MAX && !uv_is_active((uv_handle_t *)timer))
-		(void)uv_timer_start(timer, proxy_on_wake, next_ms - now_ms, 0);
+	if (next_ms != UINT64_MAX && !timer_is_active(timer))
+		timer_start(timer, proxy_on_wake, next_ms - now_ms);
 }
 
 void proxy_wake(struct proxy *p)
 {
-	(void)uv_timer_start(&p->wake, proxy_on_wake, 0, 0);
+	timer_start(&p->wake, proxy_on_wake, 0);
 }
 
 /* Deadlines count checks and not time, so that a stalled daemon kills no healthy process. */
-static void proxy_on_check(uv_timer_t *timer)
+static void proxy_on_check(struct timer *timer)
 {
 	struct proxy *p = timer->data;
 	struct haproxy *awaited = p->starting ? p->starting : p->admin ? p->current : NULL;
@@ -377,24 +377,19 @@ static struct proxy *proxy_new(struct engine *engine, int dir)
 	p->dir = dir;
 	p->config = proxy_config_new();
 	p->reported_ms = clock_mono_ms();
-	(void)uv_timer_init(engine->config.loop, &p->wake);
-	(void)uv_timer_init(engine->config.loop, &p->check);
-	p->wake.data = p->check.data = p;
-	(void)uv_timer_start(&p->check, proxy_on_check, CHECK_MS, CHECK_MS);
+	timer_init(&p->wake, engine->config.loop, p);
+	timer_init(&p->check, engine->config.loop, p);
+	timer_repeat(&p->check, proxy_on_check, CHECK_MS, CHECK_MS);
 	engine_backends_watch(engine, proxy_on_backends, p);
 	engine_hold(engine);
 	engine->proxy = p;
 	return p;
 }
 
-static void proxy_on_closed(uv_handle_t *timer)
+static void proxy_on_closed(struct timer *timer)
 {
 	struct proxy *p = timer->data;
 
-	if (timer == (uv_handle_t *)&p->wake) {
-		uv_close((uv_handle_t *)&p->check, proxy_on_closed);
-		return;
-	}
 	engine_release(p->engine);
 	free(p);
 }
@@ -425,8 +420,8 @@ void proxy_detach(struct engine *engine)
 	free(p->firewall.remedy);
 	free(p->alert);
 	free(p->path);
-	(void)uv_timer_stop(&p->check);
-	uv_close((uv_handle_t *)&p->wake, proxy_on_closed);
+	timer_close(&p->check);
+	timer_close_then(&p->wake, proxy_on_closed);
 }
 
 static void proxy_stop(struct proxy *p)

@@ -8,6 +8,7 @@
 #include "agent/proxy/config/config.h"
 #include "base/limits/network/proxy_process.h"
 #include "base/multimap.h"
+#include "base/timer.h"
 #include "model/proxy/update.h"
 #include "model/swarm/proxy.h"
 #include "model/wire/usage.h"
@@ -88,7 +89,7 @@ struct proxy {
 	struct engine *engine;
 	char *path; /* of the tmpfs */
 	int dir;
-	uv_timer_t wake, check;
+	struct timer wake, check;
 	unsigned checks;
 
 	/* The desired state. */

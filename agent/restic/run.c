@@ -19,6 +19,7 @@
 #include "base/limits/swarm/tools.h"
 #include "base/spawn.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "base/timers.h"
 
 #define SSH_CONFIG                                                             \
@@ -71,7 +72,7 @@ struct restic {
 	unsigned repeats;     /* of the command, after a failure that may pass */
 	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
 
-	uv_timer_t timer; /* for the next step, or else for the deadline */
+	struct timer timer; /* for the next step, or else for the deadline */
 	uint64_t deadline_ms, lock_deadline_ms, delay_ms;
 	char host[RESTIC_HOST_BYTES];   /* the host name in this run's locks */
 	char holder[RESTIC_HOST_BYTES]; /* that in the lock which it has last run into */
@@ -86,9 +87,9 @@ static void cleanup_start(const struct restic *killed);
 
 /* ---- The end ---- */
 
-static void restic_on_closed(uv_handle_t *handle)
+static void restic_on_closed(struct timer *timer)
 {
-	struct restic *r = container_of(handle, struct restic, timer);
+	struct restic *r = container_of(timer, struct restic, timer);
 
 	DL_DELETE(runs, r);
 	/* After the other errors, the repository is the wrong one or does not respond. */
@@ -113,8 +114,8 @@ static void restic_on_closed(uv_handle_t *handle)
 
 static void restic_end(struct restic *r)
 {
-	if (!uv_is_closing((uv_handle_t *)&r->timer))
-		uv_close((uv_handle_t *)&r->timer, restic_on_closed);
+	if (!timer_is_closed(&r->timer))
+		timer_close_then(&r->timer, restic_on_closed);
 }
 
 /* Sets the error, unless there is one. `detail` may be empty. */
@@ -153,7 +154,7 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 
 static void restic_stop(struct restic *r, int code)
 {
-	if (uv_is_closing((uv_handle_t *)&r->timer))
+	if (timer_is_closed(&r->timer))
 		return;
 	restic_fail(r, code, "");
 	if (r->tool)
@@ -180,7 +181,7 @@ static bool holder_has_ended(const struct restic *r)
 	return strncmp(r->holder, r->host, (size_t)(strrchr(r->host, '-') - r->host) + 1) == 0;
 }
 
-static void restic_on_timer(uv_timer_t *timer)
+static void restic_on_timer(struct timer *timer)
 {
 	struct restic *r = container_of(timer, struct restic, timer);
 
@@ -215,7 +216,7 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 		return;
 	}
 	r->delay_ms = MIN_OF(2 * r->delay_ms + 1000, LIMIT_RESTIC_RETRY_S * 1000u);
-	(void)uv_timer_start(&r->timer, restic_on_timer, delay, 0);
+	timer_start(&r->timer, restic_on_timer, delay);
 	(void)err_set(&why, -EBUSY,
 		      "waiting for the repository, whose lock expires within 30 minutes if its "
 		      "holder has ended: %s",
@@ -235,7 +236,7 @@ static void cleanup_on_done(void *arg, int status, struct buf *output, const str
 }
 
 /* Nobody cancels a cleanup, so it polls whether the daemon waits for it in order to exit. */
-static void cleanup_on_timer(uv_timer_t *timer)
+static void cleanup_on_timer(struct timer *timer)
 {
 	struct restic *r = container_of(timer, struct restic, timer);
 
@@ -398,7 +399,7 @@ static void restic_end_stalled(struct restic *r)
 	memcpy(r->holder, r->host, sizeof r->holder);
 	restic_step_start(r);
 	if (r->tool)
-		(void)uv_timer_start(&r->timer, restic_on_timer, LIMIT_RESTIC_RELEASE_MS, 0);
+		timer_start(&r->timer, restic_on_timer, LIMIT_RESTIC_RELEASE_MS);
 }
 
 static void restic_on_exit(void *arg, int exit_status, const char *errors)
@@ -408,7 +409,7 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 	int status = restic_report_status(report, exit_status);
 
 	r->tool = NULL;
-	(void)uv_timer_stop(&r->timer);
+	timer_stop(&r->timer);
 	if (r->step == STEP_COMMAND && exit_status < 0 &&
 	    (!r->reporting || r->aborted || exit_status == -ETIMEDOUT))
 		r->lock_left = !r->read_only && !restic_is_cleanup(r);
@@ -557,10 +558,10 @@ static void restic_step_start(struct restic *r)
 	if (r->err.code || restic_tool_start(r, &c) < 0)
 		restic_end(r);
 	else if (restic_is_cleanup(r))
-		(void)uv_timer_start(&r->timer, cleanup_on_timer, CLEANUP_POLL_MS, CLEANUP_POLL_MS);
+		timer_repeat(&r->timer, cleanup_on_timer, CLEANUP_POLL_MS, CLEANUP_POLL_MS);
 	else if (r->command.timeout_ms)
-		(void)uv_timer_start(&r->timer, restic_on_timer,
-				     r->deadline_ms - MIN_OF(now, r->deadline_ms), 0);
+		timer_start(&r->timer, restic_on_timer,
+			    r->deadline_ms - MIN_OF(now, r->deadline_ms));
 }
 
 /* ---- Starting ---- */
@@ -653,7 +654,7 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 	restic_host_choose(r);
 	DL_APPEND(runs, r);
 	engine_hold(engine);
-	(void)uv_timer_init(engine->config.loop, &r->timer);
+	timer_init(&r->timer, engine->config.loop, NULL);
 	restic_prepare_start(r);
 	return r;
 }

@@ -10,13 +10,14 @@
 #include "base/clock.h"
 #include "base/limits/swarm/stream.h"
 #include "base/str.h"
+#include "base/timer.h"
 
 #define POLL_MS 200
 
 struct access_call {
 	struct data_stream base;
 	struct engine *engine;
-	uv_timer_t poll;
+	struct timer poll;
 	char *path;
 	struct access_cursor cursor; /* the thread pool has it while `reading` is set */
 	int result;
@@ -24,7 +25,7 @@ struct access_call {
 	int write_error; /* that has been reported */
 };
 
-static void access_call_free(uv_handle_t *timer)
+static void access_call_free(struct timer *timer)
 {
 	struct access_call *c = timer->data;
 
@@ -73,7 +74,7 @@ static void access_entries_send(struct access_call *c)
 
 static void access_step(struct access_call *c);
 
-static void access_on_poll(uv_timer_t *timer)
+static void access_on_poll(struct timer *timer)
 {
 	access_step(timer->data);
 }
@@ -86,7 +87,7 @@ static void access_on_read(void *arg)
 
 	c->reading = false;
 	if (c->closed) {
-		uv_close((uv_handle_t *)&c->poll, access_call_free);
+		timer_close_then(&c->poll, access_call_free);
 		return;
 	}
 	access_entries_send(c);
@@ -103,7 +104,7 @@ static void access_on_read(void *arg)
 		(void)stream_send_copy(c->base.stream, DATA_END, NULL, 0);
 		stream_close(c->base.stream, 0, NULL);
 	} else if (at->at_end) {
-		(void)uv_timer_start(&c->poll, access_on_poll, POLL_MS, 0);
+		timer_start(&c->poll, access_on_poll, POLL_MS);
 	} else {
 		access_step(c);
 	}
@@ -157,9 +158,9 @@ static void access_on_closed(struct stream *s, const struct err *why, void *data
 
 	c->closed = true;
 	data_stream_unlink(&c->base);
-	(void)uv_timer_stop(&c->poll);
+	timer_stop(&c->poll);
 	if (!c->reading)
-		uv_close((uv_handle_t *)&c->poll, access_call_free);
+		timer_close_then(&c->poll, access_call_free);
 }
 
 void data_access_request(struct data_streams *all, struct engine *e, const struct data_request *r)
@@ -175,8 +176,7 @@ void data_access_request(struct data_streams *all, struct engine *e, const struc
 	c = xcalloc(1, sizeof *c);
 	c->engine = e;
 	c->path = engine_access_log_path(e);
-	(void)uv_timer_init(engine_loop(e), &c->poll);
-	c->poll.data = c;
+	timer_init(&c->poll, engine_loop(e), c);
 	if (data_stream_dial(all, &c->base, r, &ops) < 0)
 		access_on_closed(NULL, NULL, &c->base);
 }

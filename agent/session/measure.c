@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/limits/ids.h"
 #include "base/limits/swarm/autoscale.h"
+#include "base/timer.h"
 
 #define PERIOD_MIN_MS 500
 #define PERIOD_MAX_MS 60000
@@ -47,7 +48,7 @@ struct measurer {
 	struct engine *engine;
 	measured_fn report;
 	void *arg;
-	uv_timer_t timer;
+	struct timer timer;
 	struct session_measure wanted, current; /* `current` is the running round's request */
 	bool changed; /* `wanted` replaces `current` before the next round */
 	struct known *known;
@@ -305,17 +306,17 @@ static void round_begin(struct measurer *m)
 	round_check(m);
 }
 
-static void measurer_on_tick(uv_timer_t *t)
+static void measurer_on_tick(struct timer *t)
 {
 	struct measurer *m = t->data;
-	uint64_t period = uv_timer_get_repeat(t);
+	uint64_t period = t->period_ms;
 	uint64_t next = period - (uint64_t)(clock_wall_ns() / NS_PER_MS) % period;
 
-	(void)uv_timer_start(t, measurer_on_tick, next < period / 2 ? next + period : next, period);
+	timer_repeat(t, measurer_on_tick, next < period / 2 ? next + period : next, period);
 	if (m->running)
 		round_report(m);
 	if (!m->wanted.groups.n) {
-		(void)uv_timer_stop(t);
+		timer_stop(t);
 		known_prune(m, true);
 		return;
 	}
@@ -332,11 +333,11 @@ void measurer_set(struct measurer *m, const struct session_measure *what)
 	m->changed = true;
 	if (!what->groups.n)
 		return;
-	if (!uv_is_active((uv_handle_t *)&m->timer))
-		(void)uv_timer_start(&m->timer, measurer_on_tick, 0, period);
-	else if (period != uv_timer_get_repeat(&m->timer))
-		(void)uv_timer_start(&m->timer, measurer_on_tick,
-				     MIN_OF(uv_timer_get_due_in(&m->timer), period), period);
+	if (!timer_is_active(&m->timer))
+		timer_repeat(&m->timer, measurer_on_tick, 0, period);
+	else if (period != m->timer.period_ms)
+		timer_repeat(&m->timer, measurer_on_tick, MIN_OF(timer_due_in(&m->timer), period),
+			     period);
 }
 
 struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg)
@@ -347,8 +348,7 @@ struct measurer *measurer_new(struct engine *e, measured_fn report, void *arg)
 	m->report = report;
 	m->arg = arg;
 	engine_hold(e);
-	(void)uv_timer_init(e->config.loop, &m->timer);
-	m->timer.data = m;
+	timer_init(&m->timer, e->config.loop, m);
 	return m;
 }
 
@@ -363,9 +363,9 @@ static void measurer_closed(struct measurer *m)
 	engine_release(e);
 }
 
-static void measurer_timer_closed(uv_handle_t *h)
+static void measurer_timer_closed(struct timer *timer)
 {
-	struct measurer *m = h->data;
+	struct measurer *m = timer->data;
 
 	m->closed = true;
 	measurer_closed(m);
@@ -378,5 +378,5 @@ void measurer_free(struct measurer *m)
 	known_prune(m, true);
 	table_done(&session_measure_table, &m->wanted);
 	table_done(&session_measure_table, &m->current);
-	uv_close((uv_handle_t *)&m->timer, measurer_timer_closed);
+	timer_close_then(&m->timer, measurer_timer_closed);
 }

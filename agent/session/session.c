@@ -84,7 +84,7 @@ static void welcome_read(struct session_client *c, const struct frame_view *f)
 	}
 	if (w.heartbeat_ms >= 20 && w.heartbeat_ms != c->heartbeat_ms) {
 		c->heartbeat_ms = w.heartbeat_ms;
-		(void)uv_timer_start(&c->beat, c->beat.timer_cb, c->heartbeat_ms, c->heartbeat_ms);
+		timer_repeat(&c->beat, c->beat.fire, c->heartbeat_ms, c->heartbeat_ms);
 	}
 	if (w.managers.n) {
 		for (size_t i = 0; i < c->managers.n; i++)
@@ -123,7 +123,7 @@ static void secret_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_secret_table, &s);
 }
 
-static void resync_fire(uv_timer_t *t)
+static void resync_fire(struct timer *t)
 {
 	struct session_client *c = t->data;
 
@@ -137,11 +137,11 @@ static void resync_fire(uv_timer_t *t)
 /* Schedules a new description. It lists the tables that we have, and the rest are sent in full. */
 static void resync_soon(struct session_client *c)
 {
-	if (c->state == CLIENT_CLOSING || uv_is_active((uv_handle_t *)&c->resync))
+	if (c->state == CLIENT_CLOSING || timer_is_active(&c->resync))
 		return;
 	if (uv_now(c->config.loop) - c->resync_ms > RESYNC_MAX_MS)
 		c->resync_pause_ms = 0;
-	(void)uv_timer_start(&c->resync, resync_fire, c->resync_pause_ms, 0);
+	timer_start(&c->resync, resync_fire, c->resync_pause_ms);
 }
 
 void session_client_applied(struct session_client *c, const char *network, uint64_t version)
@@ -283,7 +283,7 @@ static void trace_note_read(struct session_client *c, const struct frame_view *f
 
 /* ---- Leaving ---- */
 
-static void left_fire(uv_timer_t *t)
+static void left_fire(struct timer *t)
 {
 	struct session_client *c = t->data;
 	void (*left)(void *arg) = c->left;
@@ -296,7 +296,7 @@ static void left_fire(uv_timer_t *t)
 static void left_soon(struct session_client *c)
 {
 	if (c->left && c->departure == DEPARTURE_LEAVING && c->state != CLIENT_CLOSING)
-		(void)uv_timer_start(&c->leave, left_fire, 0, 0);
+		timer_start(&c->leave, left_fire, 0);
 }
 
 void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg)
@@ -308,7 +308,7 @@ void session_client_withdraw(struct session_client *c, void (*done)(void *arg), 
 	}
 	c->left = done;
 	c->left_arg = arg;
-	(void)uv_timer_start(&c->leave, left_fire, LIMIT_WITHDRAW_MS, 0);
+	timer_start(&c->leave, left_fire, LIMIT_WITHDRAW_MS);
 	session_client_describe(c);
 }
 
@@ -320,8 +320,7 @@ static void withdrawn_read(struct session_client *c, const struct frame_view *f)
 	    !session_frame_read(c, f, &session_withdrawn_table, &w))
 		return;
 	c->departure = DEPARTURE_DRAINING;
-	(void)uv_timer_start(&c->leave, left_fire,
-			     MIN_OF(w.drain_ms, (uint32_t)LIMIT_WITHDRAW_DRAIN_MS), 0);
+	timer_start(&c->leave, left_fire, MIN_OF(w.drain_ms, (uint32_t)LIMIT_WITHDRAW_DRAIN_MS));
 	table_done(&session_withdrawn_table, &w);
 }
 
@@ -336,7 +335,7 @@ void session_client_leave(struct session_client *c, void (*left)(void *arg), voi
 	c->departure = DEPARTURE_LEAVING;
 	c->left = left;
 	c->left_arg = arg;
-	(void)uv_timer_start(&c->leave, left_fire, LEAVE_MS, 0);
+	timer_start(&c->leave, left_fire, LEAVE_MS);
 }
 
 static void manager_touch(struct session_client *c)
@@ -515,7 +514,7 @@ static const struct dialer_ops dialer_ops_of_session = {
  * Silence alone does not end the session, because this daemon may have been stalled. The manager
  * must also have left the heartbeats of that time unanswered.
  */
-static void beat_fire(uv_timer_t *t)
+static void beat_fire(struct timer *t)
 {
 	struct session_client *c = t->data;
 	uint64_t now = uv_now(c->config.loop);
@@ -530,7 +529,7 @@ static void beat_fire(uv_timer_t *t)
 		return;
 	}
 	if (c->reported_ms && due_ms > now) {
-		(void)uv_timer_start(t, beat_fire, due_ms - now, c->heartbeat_ms);
+		timer_repeat(t, beat_fire, due_ms - now, c->heartbeat_ms);
 		return;
 	}
 	if (!c->beat_ms)
@@ -566,7 +565,7 @@ static void manager_probe_responded(void *arg)
  * Probes other managers while ours is silent. If none responds, this host is the one that is cut
  * off, so keep the session: it resumes once the network is back.
  */
-static void session_listen_fire(uv_timer_t *t)
+static void session_listen_fire(struct timer *t)
 {
 	struct session_client *c = t->data;
 	const struct session_manager *m;
@@ -647,29 +646,26 @@ struct session_client *session_client_new(const struct session_client_config *co
 	for (size_t i = 0; i < n; i++)
 		table_copy(&session_manager_table, LIST_ADD(&c->managers), &managers[i]);
 	c->heartbeat_ms = HEARTBEAT_MS;
-	(void)uv_timer_init(config->loop, &c->beat);
-	(void)uv_timer_init(config->loop, &c->flush);
-	(void)uv_timer_init(config->loop, &c->leave);
-	(void)uv_timer_init(config->loop, &c->listen);
-	(void)uv_timer_init(config->loop, &c->resync);
-	(void)uv_timer_init(config->loop, &c->query_timer);
-	c->query_timer.data = c;
-	c->resync.data = c->beat.data = c->flush.data = c->leave.data = c->listen.data = c;
+	timer_init(&c->beat, config->loop, c);
+	timer_init(&c->flush, config->loop, c);
+	timer_init(&c->leave, config->loop, c);
+	timer_init(&c->listen, config->loop, c);
+	timer_init(&c->resync, config->loop, c);
+	timer_init(&c->query_timer, config->loop, c);
 	c->manager_probe = (struct manager_probe){.responded = manager_probe_responded, .arg = c};
 	/* Start at random, so that nodes fail over to different managers. */
 	c->probed = (size_t)(random_u64() % (n + 1));
-	(void)uv_timer_start(&c->listen, session_listen_fire, LISTEN_MS, LISTEN_MS);
-	(void)uv_timer_start(&c->beat, beat_fire, c->heartbeat_ms, c->heartbeat_ms);
+	timer_repeat(&c->listen, session_listen_fire, LISTEN_MS, LISTEN_MS);
+	timer_repeat(&c->beat, beat_fire, c->heartbeat_ms, c->heartbeat_ms);
 	dialer_start(&c->dialer, config->hub, &dialer_ops_of_session, c);
 	dialer_set_backoff(&c->dialer, REDIAL_MIN_MS, REDIAL_MAX_MS);
-	c->handles = 7;
 	return c;
 }
 
-static void handle_closed(struct session_client *c)
+static void session_dialer_closed(struct dialer *d, void *data)
 {
-	if (--c->handles > 0)
-		return;
+	struct session_client *c = data;
+
 	session_statuses_free(c);
 	table_done(&proxy_update_table, &c->proxy);
 	LIST_EACH (m, &c->managers)
@@ -680,28 +676,17 @@ static void handle_closed(struct session_client *c)
 	free(c);
 }
 
-static void session_timer_closed(uv_handle_t *h)
-{
-	handle_closed(h->data);
-}
-
-static void session_dialer_closed(struct dialer *d, void *data)
-{
-	(void)d;
-	handle_closed(data);
-}
-
 void session_client_close(struct session_client *c, void (*done)(void *arg), void *arg)
 {
 	client_state_set(c, CLIENT_CLOSING);
 	c->done = done;
 	c->done_arg = arg;
-	uv_close((uv_handle_t *)&c->beat, session_timer_closed);
-	uv_close((uv_handle_t *)&c->flush, session_timer_closed);
-	uv_close((uv_handle_t *)&c->leave, session_timer_closed);
-	uv_close((uv_handle_t *)&c->listen, session_timer_closed);
-	uv_close((uv_handle_t *)&c->resync, session_timer_closed);
-	uv_close((uv_handle_t *)&c->query_timer, session_timer_closed);
+	timer_close(&c->beat);
+	timer_close(&c->flush);
+	timer_close(&c->leave);
+	timer_close(&c->listen);
+	timer_close(&c->resync);
+	timer_close(&c->query_timer);
 	session_queries_fail(c);
 	manager_probe_stop(&c->manager_probe);
 	dialer_close(&c->dialer, session_dialer_closed);

@@ -6,6 +6,7 @@
 #include "agent/session/manager_probe.h"
 #include "agent/session/session.h"
 #include "base/stream/dialer.h"
+#include "base/timer.h"
 #include "model/proxy/update.h"
 
 #define BEATS_LOST 3
@@ -30,7 +31,7 @@ struct session_client {
 	struct session_client_config config;
 	char node[ID_CLUSTER_LEN + 1];
 	struct dialer dialer;
-	uv_timer_t beat, flush, leave, listen, resync;
+	struct timer beat, flush, leave, listen, resync;
 	uint64_t resync_ms, resync_pause_ms; /* time and backoff of the last resync request */
 	struct manager_probe manager_probe;
 	size_t probed; /* index of the next manager to probe */
@@ -50,8 +51,7 @@ struct session_client {
 	uint64_t reported_ms;         /* when statuses were last sent */
 	struct unused_query *queries; /* for unused volumes */
 	uint64_t query_id;            /* of the first one's outstanding message */
-	uv_timer_t query_timer;
-	unsigned handles;
+	struct timer query_timer;
 	enum departure departure;
 	void (*left)(void *arg); /* set while waiting for one of these steps */
 	void *left_arg;

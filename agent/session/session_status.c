@@ -43,7 +43,7 @@ static uint64_t pending_due_ms(const struct session_client *c, const struct pend
 	return p->since_ms + (is_transient(p->status.state) ? TRANSIENT_MS : 0);
 }
 
-static void session_flush_fire(uv_timer_t *t)
+static void session_flush_fire(struct timer *t)
 {
 	struct session_client *c = t->data;
 	struct session_status message = {.sequence = c->sequence + 1};
@@ -79,15 +79,14 @@ static void session_flush_fire(uv_timer_t *t)
 		session_message_send(c, SESSION_STATUS, &session_status_table, &message);
 	}
 	if (c->pending) /* some statuses are delayed, unacknowledged or did not fit */
-		(void)uv_timer_start(t, session_flush_fire, next_ms - now, 0);
+		timer_start(t, session_flush_fire, next_ms - now);
 	free(message.reports.v);
 }
 
 /* Schedules a flush. Even 0 goes through the timer, so that simultaneous changes share a batch. */
 static void flush_within(struct session_client *c, uint64_t ms)
 {
-	if (!uv_is_active((uv_handle_t *)&c->flush) || uv_timer_get_due_in(&c->flush) > ms)
-		(void)uv_timer_start(&c->flush, session_flush_fire, ms, 0);
+	timer_start_within(&c->flush, session_flush_fire, ms);
 }
 
 static void pending_free(struct session_client *c, struct pending *p)

@@ -39,7 +39,7 @@ void session_queries_fail(struct session_client *c)
 		query_complete(c, &e);
 }
 
-static void query_fire(uv_timer_t *t)
+static void query_fire(struct timer *t)
 {
 	session_queries_fail(t->data);
 }
@@ -65,9 +65,9 @@ static void query_advance(struct session_client *c)
 {
 	c->query_id++;
 	if (c->queries)
-		(void)uv_timer_start(&c->query_timer, query_fire, LIMIT_VOLUME_QUERY_MS, 0);
+		timer_start(&c->query_timer, query_fire, LIMIT_VOLUME_QUERY_MS);
 	else
-		(void)uv_timer_stop(&c->query_timer);
+		timer_stop(&c->query_timer);
 	session_query_send(c);
 }
 

@@ -9,6 +9,7 @@
 #include "agent/engine/engine_volumes.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "base/timer.h"
 #include "model/value/volume_driver.h"
 
 #define COLLECT_MS 1000
@@ -16,7 +17,7 @@
 struct volume_reporter {
 	struct engine *engine;
 	struct engine_watch watch;
-	uv_timer_t timer;
+	struct timer timer;
 	struct sticky_volumes *volumes;
 	struct bytes removed; /* a digest of the latest volumes that were removed */
 	bool urgent;          /* the next listing does not wait for further changes */
@@ -67,7 +68,7 @@ static struct sticky_volumes *volumes_digest(int status, const struct volumes *f
 	return ret;
 }
 
-static void reporter_list(uv_timer_t *timer);
+static void reporter_list(struct timer *timer);
 
 static void reporter_listed(void *arg, int status, const struct volumes *found, const struct err *e)
 {
@@ -81,7 +82,7 @@ static void reporter_listed(void *arg, int status, const struct volumes *found, 
 		return;
 	}
 	if (r->again)
-		(void)uv_timer_start(&r->timer, reporter_list, r->urgent ? 0 : COLLECT_MS, 0);
+		timer_start(&r->timer, reporter_list, r->urgent ? 0 : COLLECT_MS);
 	r->volumes = volumes_digest(status, found);
 	same = before && table_equal(&sticky_volumes_table, before, r->volumes);
 	table_free(&sticky_volumes_table, before);
@@ -89,7 +90,7 @@ static void reporter_listed(void *arg, int status, const struct volumes *found, 
 		r->changed(r->arg);
 }
 
-static void reporter_list(uv_timer_t *timer)
+static void reporter_list(struct timer *timer)
 {
 	struct volume_reporter *r = timer->data;
 
@@ -134,9 +135,9 @@ static void reporter_event(void *arg, const struct engine_event *ev)
 	r->urgent |= recreation_note(r, ev) || strcmp(ev->action, "import") == 0 ||
 		     strcmp(ev->action, "destroy") == 0;
 	if (!r->listing && r->urgent)
-		(void)uv_timer_start(&r->timer, reporter_list, 0, 0);
-	else if (!r->listing && !uv_is_active((uv_handle_t *)&r->timer))
-		(void)uv_timer_start(&r->timer, reporter_list, COLLECT_MS, 0);
+		timer_start(&r->timer, reporter_list, 0);
+	else if (!r->listing && !timer_is_active(&r->timer))
+		timer_start(&r->timer, reporter_list, COLLECT_MS);
 }
 
 struct volume_reporter *volume_reporter_new(uv_loop_t *loop, struct engine *e,
@@ -148,8 +149,7 @@ struct volume_reporter *volume_reporter_new(uv_loop_t *loop, struct engine *e,
 				      .watch = {.event = reporter_event, .arg = r},
 				      .changed = changed,
 				      .arg = arg};
-	(void)uv_timer_init(loop, &r->timer);
-	r->timer.data = r;
+	timer_init(&r->timer, loop, r);
 	engine_watch_add(e, &r->watch);
 	reporter_list(&r->timer);
 	return r;
@@ -160,7 +160,7 @@ const struct sticky_volumes *volume_reporter_get(const struct volume_reporter *r
 	return r ? r->volumes : NULL;
 }
 
-static void reporter_closed(uv_handle_t *timer)
+static void reporter_closed(struct timer *timer)
 {
 	struct volume_reporter *r = timer->data;
 
@@ -172,5 +172,5 @@ void volume_reporter_close(struct volume_reporter *r)
 {
 	r->closing = true;
 	engine_watch_remove(r->engine, &r->watch);
-	uv_close((uv_handle_t *)&r->timer, reporter_closed);
+	timer_close_then(&r->timer, reporter_closed);
 }

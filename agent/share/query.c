@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/limits/swarm/share.h"
+#include "base/timer.h"
 
 #define REPEAT_MS 250
 #define ORIGINALS_MS 1000 /* managers that have none do not respond */
@@ -16,7 +17,7 @@
 struct share_query {
 	struct share *share;
 	struct share_query *next;
-	uv_timer_t timer;
+	struct timer timer;
 	uint64_t until_ms;
 	struct share_report request;
 	struct share_order *response;
@@ -24,9 +25,9 @@ struct share_query {
 	void *arg;
 };
 
-static void query_closed(uv_handle_t *handle)
+static void query_closed(struct timer *timer)
 {
-	struct share_query *q = handle->data;
+	struct share_query *q = timer->data;
 	struct engine *engine = q->share->engine;
 
 	q->done(q->arg, q->response);
@@ -38,13 +39,13 @@ static void query_closed(uv_handle_t *handle)
 
 void engine_share_cancel(struct share_query *q)
 {
-	if (uv_is_closing((uv_handle_t *)&q->timer))
+	if (timer_is_closed(&q->timer))
 		return;
 	LL_DELETE(q->share->queries, q);
-	uv_close((uv_handle_t *)&q->timer, query_closed);
+	timer_close_then(&q->timer, query_closed);
 }
 
-static void query_send(uv_timer_t *timer)
+static void query_send(struct timer *timer)
 {
 	struct share_query *q = timer->data;
 
@@ -71,9 +72,8 @@ static struct share_query *query_start(struct share *h, enum share_state state, 
 	table_copy(&share_report_table, &q->request, &request);
 	engine_hold(h->engine);
 	LL_PREPEND(h->queries, q);
-	(void)uv_timer_init(h->engine->config.loop, &q->timer);
-	q->timer.data = q;
-	(void)uv_timer_start(&q->timer, query_send, 0, REPEAT_MS);
+	timer_init(&q->timer, h->engine->config.loop, q);
+	timer_repeat(&q->timer, query_send, 0, REPEAT_MS);
 	return q;
 }
 

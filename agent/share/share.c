@@ -59,7 +59,7 @@ static void share_expect(struct share *h)
 	h->expected = h->grants != NULL;
 }
 
-static void share_tick(uv_timer_t *t)
+static void share_tick(struct timer *t)
 {
 	auto_share_lock *h = share_lock(t->data);
 
@@ -68,7 +68,7 @@ static void share_tick(uv_timer_t *t)
 	grants_expire(h, clock_mono_ms());
 	share_expect(h);
 	if (!h->pendings && !h->grants && !h->sends)
-		(void)uv_timer_stop(t);
+		timer_stop(t);
 }
 
 static void share_woken(uv_async_t *wake)
@@ -77,8 +77,8 @@ static void share_woken(uv_async_t *wake)
 
 	pending_pulls_report(h, false);
 	wires_serve(h);
-	if (!uv_is_active((uv_handle_t *)&h->tick))
-		(void)uv_timer_start(&h->tick, share_tick, SHARE_REPEAT_MS, SHARE_REPEAT_MS);
+	if (!timer_is_active(&h->tick))
+		timer_repeat(&h->tick, share_tick, SHARE_REPEAT_MS, SHARE_REPEAT_MS);
 }
 
 /* ---- Looking up a local image ---- */
@@ -193,8 +193,8 @@ void engine_share_attach(struct engine *engine, const struct engine_share_link *
 		return;
 	if (uv_async_init(engine->config.loop, &h->wake, share_woken) < 0)
 		abort(); /* the loop is closed, as in job_start() */
-	(void)uv_timer_init(engine->config.loop, &h->tick);
-	h->wake.data = h->tick.data = h;
+	timer_init(&h->tick, engine->config.loop, h);
+	h->wake.data = h;
 	h->open = true;
 }
 
@@ -238,12 +238,12 @@ static void share_handle_closed(uv_handle_t *handle)
 static void share_handles_close(struct share *share)
 {
 	auto_share_lock *h = share_lock(share);
-	uv_handle_t *handles[] = {(uv_handle_t *)&h->wake, (uv_handle_t *)&h->tick};
 
-	for (size_t i = 0; h->open && i < ARRAY_LEN(handles); i++) {
-		engine_hold(h->engine);
-		uv_close(handles[i], share_handle_closed);
-	}
+	if (!h->open)
+		return;
+	timer_close(&h->tick);
+	engine_hold(h->engine);
+	uv_close((uv_handle_t *)&h->wake, share_handle_closed);
 	h->open = false;
 }
 

@@ -11,6 +11,7 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_share.h"
 #include "agent/share/share.h"
+#include "base/timer.h"
 #include "model/value/shipped.h"
 
 /* A pending pull. The share's lock protects all members but the first three. */
@@ -35,7 +36,7 @@ struct share {
 	struct fetcher *fetcher;
 	/* Used only on the event loop. */
 	struct engine_share_link link; /* `hub` is NULL while detached */
-	uv_timer_t tick;
+	struct timer tick;
 	bool expected;
 	unsigned sends;
 	struct share_query *queries;

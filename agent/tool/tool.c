@@ -11,6 +11,7 @@
 
 #include "base/limits/swarm/tools.h"
 #include "base/spawn.h"
+#include "base/timer.h"
 #include "runtime/container/jail/jail_tool.h"
 
 #define SHORT_SECRET 8 /* a shorter one may be part of an ordinary word */
@@ -28,15 +29,15 @@ struct tool {
 	struct tool_pipe out, err;
 	unsigned open_pipes;
 	bool aborted; /* `out` is not read, and is closed with `err` */
-	uv_timer_t timer;
+	struct timer timer;
 	struct buf errors;
 };
 
 /* ---- The end ---- */
 
-static void tool_on_closed(uv_handle_t *handle)
+static void tool_on_closed(struct timer *timer)
 {
-	struct tool *t = container_of(handle, struct tool, timer);
+	struct tool *t = container_of(timer, struct tool, timer);
 
 	t->config.done(t->config.arg, t->status, buf_text(&t->errors));
 	engine_release(t->engine);
@@ -45,7 +46,7 @@ static void tool_on_closed(uv_handle_t *handle)
 }
 
 /* The supervisor has closed stderr by exiting, so it can be reaped at once or very soon. */
-static void tool_reap(uv_timer_t *timer)
+static void tool_reap(struct timer *timer)
 {
 	struct tool *t = container_of(timer, struct tool, timer);
 	int status = SIGKILL;
@@ -56,10 +57,10 @@ static void tool_reap(uv_timer_t *timer)
 	status = spawn_exit_code(status);
 	if (!t->status || (status == 0 && t->status == -ECANCELED))
 		t->status = status == JAIL_TOOL_STALLED ? -ETIMEDOUT : status;
-	uv_close((uv_handle_t *)timer, tool_on_closed);
+	timer_close_then(timer, tool_on_closed);
 }
 
-static void tool_on_overdue(uv_timer_t *timer)
+static void tool_on_overdue(struct timer *timer)
 {
 	(void)kill(container_of(timer, struct tool, timer)->pid, SIGTERM);
 }
@@ -70,7 +71,7 @@ void tool_kill(struct tool *t)
 		return;
 	t->status = -ECANCELED;
 	(void)kill(t->pid, SIGINT);
-	(void)uv_timer_start(&t->timer, tool_on_overdue, LIMIT_TOOL_EXIT_MS, 0);
+	timer_start(&t->timer, tool_on_overdue, LIMIT_TOOL_EXIT_MS);
 }
 
 void tool_abort(struct tool *t)
@@ -133,7 +134,7 @@ static void pipe_on_closed(uv_handle_t *handle)
 
 	buf_done(&container_of(handle, struct tool_pipe, pipe)->line);
 	if (--t->open_pipes == 0)
-		(void)uv_timer_start(&t->timer, tool_reap, 0, 1);
+		timer_repeat(&t->timer, tool_reap, 0, 1);
 }
 
 static void pipe_on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)
@@ -208,7 +209,7 @@ int tool_start(struct engine *engine, const struct tool_config *c, struct tool *
 			   .pid = rc,
 			   .errors = BUF_INIT(3 * LIMIT_TOOL_ERRORS)};
 	engine_hold(engine);
-	(void)uv_timer_init(engine->config.loop, &t->timer);
+	timer_init(&t->timer, engine->config.loop, NULL);
 	pipe_start(t, &t->err, TAKE_FD(err));
 	if (out >= 0)
 		pipe_start(t, &t->out, TAKE_FD(out));

@@ -106,7 +106,7 @@ static void plugins_scan_run(struct job *j)
 	plugin_client_scan(p->client, &p->scanned);
 }
 
-static void plugins_on_timer(uv_timer_t *timer);
+static void plugins_on_timer(struct timer *timer);
 
 /* Acts on `files` and schedules the next scan. */
 static void plugins_review(struct volume_plugins *p)
@@ -117,7 +117,7 @@ static void plugins_review(struct volume_plugins *p)
 	LIST_EACH (file, &p->files)
 		plugin_poll_start(p, file);
 	plugins_publish(p);
-	(void)uv_timer_start(&p->timer, plugins_on_timer, SCAN_MS, 0);
+	timer_start(&p->timer, plugins_on_timer, SCAN_MS);
 }
 
 static void plugins_scan_done(struct job *j)
@@ -133,7 +133,7 @@ static void plugins_scan_done(struct job *j)
 	engine_release(p->engine);
 }
 
-static void plugins_on_timer(uv_timer_t *timer)
+static void plugins_on_timer(struct timer *timer)
 {
 	struct volume_plugins *p = timer->data;
 
@@ -179,22 +179,15 @@ void volume_plugins_start(struct engine *engine)
 {
 	struct volume_plugins *p = engine->plugins;
 
-	(void)uv_timer_init(engine->config.loop, &p->timer);
-	uv_unref((uv_handle_t *)&p->timer);
-	p->timer.data = p;
+	timer_init(&p->timer, engine->config.loop, p);
+	timer_set_background(&p->timer, true);
 	plugins_review(p);
-}
-
-static void plugins_on_closed(uv_handle_t *h)
-{
-	engine_release(((struct volume_plugins *)h->data)->engine);
 }
 
 void volume_plugins_close(struct engine *engine)
 {
 	plugin_client_abort(engine->plugins->client);
-	engine_hold(engine);
-	uv_close((uv_handle_t *)&engine->plugins->timer, plugins_on_closed);
+	timer_close(&engine->plugins->timer);
 }
 
 void volume_plugins_free(struct engine *engine)

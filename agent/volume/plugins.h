@@ -9,6 +9,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/volume/plugin_journal.h"
+#include "base/timer.h"
 
 /* Tests set this to a prefix of the plugin directories, absolute or relative to the exec root. */
 #define PLUGIN_ROOT_VARIABLE "SHOAL_TEST_PLUGIN_ROOT"
@@ -21,7 +22,7 @@ struct volume_plugins {
 
 	/* Private to plugins.c. */
 	struct engine *engine;
-	uv_timer_t timer;
+	struct timer timer;
 	struct job scan;
 	unsigned scans;
 	struct plugin_files files, scanned; /* from the last scan, and from the one in progress */

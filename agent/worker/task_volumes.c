@@ -12,6 +12,7 @@
 #include "base/limits/swarm/worker.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "model/service/service_data.h"
 #include "model/swarm/grant.h"
 #include "model/value/volume_kept.h"
@@ -32,7 +33,7 @@ struct watched_volume {
 struct watch {
 	struct task_volumes *all; /* NULL once it has ended */
 	struct multimap_links links;
-	uv_timer_t timer;
+	struct timer timer;
 	char *container, *stack, *mark;
 	bool keeps_unnamed;
 	LIST_OF(struct watched_volume) volumes;
@@ -59,7 +60,7 @@ static struct watch *watch_of(const struct task_volumes *all, const struct conta
 	return w && strcmp(w->container, c->id) == 0 ? w : NULL;
 }
 
-static void watch_closed(uv_handle_t *timer)
+static void watch_closed(struct timer *timer)
 {
 	struct watch *w = timer->data;
 
@@ -84,7 +85,7 @@ static void watch_end(struct watch *w)
 	multimap_remove(&w->links);
 	w->all = NULL;
 	if (!w->in_pass)
-		uv_close((uv_handle_t *)&w->timer, watch_closed);
+		timer_close_then(&w->timer, watch_closed);
 }
 
 static bool watch_is_unsettled(const struct watch *w)
@@ -204,7 +205,7 @@ static void pass_continue(struct watch *w)
 
 static void pass_begin(struct watch *w, enum unnamed_moment moment)
 {
-	(void)uv_timer_stop(&w->timer);
+	timer_stop(&w->timer);
 	w->in_pass = true;
 	w->has_news = false;
 	w->moment = moment;
@@ -214,7 +215,7 @@ static void pass_begin(struct watch *w, enum unnamed_moment moment)
 	pass_continue(w);
 }
 
-static void watch_poll(uv_timer_t *timer)
+static void watch_poll(struct timer *timer)
 {
 	struct watch *w = timer->data;
 	const struct container *c = container_by_id(w->all->engine, w->container);
@@ -233,10 +234,9 @@ static void watch_advance(struct watch *w, const struct container *c)
 	else if (exit_is_unchecked(w, c))
 		pass_begin(w, UNNAMED_EXITED);
 	else if (c->status == CONTAINER_RUNNING && (watch_is_unsettled(w) || w->unclassified.n) &&
-		 !uv_is_active((uv_handle_t *)&w->timer))
-		(void)uv_timer_start(
-			&w->timer, watch_poll,
-			LIMIT_UNNAMED_POLL_MS + w->files * 1000 / LIMIT_UNNAMED_FILES_PER_S, 0);
+		 !timer_is_active(&w->timer))
+		timer_start(&w->timer, watch_poll,
+			    LIMIT_UNNAMED_POLL_MS + w->files * 1000 / LIMIT_UNNAMED_FILES_PER_S);
 }
 
 /* ---- Beginning a watch ---- */
@@ -274,8 +274,7 @@ static struct watch *watch_new(struct task_volumes *all, const struct container 
 	}
 	w->all = all;
 	w->container = xstrdup(c->id);
-	(void)uv_timer_init(all->engine->config.loop, &w->timer);
-	w->timer.data = w;
+	timer_init(&w->timer, all->engine->config.loop, w);
 	multimap_add(&all->watches, t->o.id, w, &w->links);
 	return w;
 }

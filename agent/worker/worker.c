@@ -28,7 +28,7 @@ static const struct field work_record_fields[] = {
 #undef T
 TABLE_DEFINE(work_record, work_record_fields, TABLE_REST(work_record));
 
-static void worker_fire(uv_timer_t *t);
+static void worker_fire(struct timer *t);
 
 struct work *work_find(const struct worker *w, const char *task)
 {
@@ -92,7 +92,7 @@ void worker_timer_arm(struct worker *w)
 	HASH_ITER (hh, w->works, work, next)
 		if (work->due_ms)
 			due = MIN_OF(due, work->due_ms);
-	(void)uv_timer_start(&w->timer, worker_fire, due > now ? due - now : 0, 0);
+	timer_start(&w->timer, worker_fire, due > now ? due - now : 0);
 }
 
 void work_schedule(struct work *work, uint64_t due_ms)
@@ -101,11 +101,10 @@ void work_schedule(struct work *work, uint64_t due_ms)
 	uint64_t now = uv_now(w->config.loop), delay = due_ms > now ? due_ms - now : 0;
 
 	work->due_ms = due_ms;
-	if (!uv_is_active((uv_handle_t *)&w->timer) || delay < uv_timer_get_due_in(&w->timer))
-		(void)uv_timer_start(&w->timer, worker_fire, delay, 0);
+	timer_start_within(&w->timer, worker_fire, delay);
 }
 
-static void worker_fire(uv_timer_t *t)
+static void worker_fire(struct timer *t)
 {
 	struct worker *w = t->data;
 	uint64_t now = uv_now(w->config.loop);
@@ -558,8 +557,7 @@ int worker_open(struct worker **ret, const struct worker_config *config, struct 
 		return rc;
 	}
 	positions_complete(w);
-	(void)uv_timer_init(config->loop, &w->timer);
-	w->timer.data = w;
+	timer_init(&w->timer, config->loop, w);
 	config->runner.ops->watch(config->runner.arg, on_runner_change, w);
 	HASH_ITER (hh, w->works, work, next)
 		LIST_EACH (n, &work->record.networks)
@@ -569,9 +567,9 @@ int worker_open(struct worker **ret, const struct worker_config *config, struct 
 	return 0;
 }
 
-static void worker_timer_closed(uv_handle_t *h)
+static void worker_timer_closed(struct timer *timer)
 {
-	struct worker *w = h->data;
+	struct worker *w = timer->data;
 
 	table_done(&session_assign_table, &w->pending);
 	table_done(&assign_position_table, &w->seen);
@@ -584,7 +582,7 @@ static void worker_timer_closed(uv_handle_t *h)
 void worker_free_if_idle(struct worker *w)
 {
 	if (w->closing && !w->works && !w->checkpointing)
-		uv_close((uv_handle_t *)&w->timer, worker_timer_closed);
+		timer_close_then(&w->timer, worker_timer_closed);
 }
 
 /* If operations are in progress, the last one to complete frees the worker. */
@@ -594,7 +592,7 @@ void worker_close(struct worker *w)
 
 	w->closing = true;
 	w->config.runner.ops->watch(w->config.runner.arg, NULL, NULL);
-	(void)uv_timer_stop(&w->timer);
+	timer_stop(&w->timer);
 	HASH_ITER (hh, w->works, work, next) {
 		if (work->op != OP_NONE)
 			continue;

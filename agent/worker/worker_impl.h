@@ -9,6 +9,7 @@
 #include "agent/worker/worker.h"
 #include "base/id.h"
 #include "base/multimap.h"
+#include "base/timer.h"
 
 enum work_op { OP_NONE, OP_PREPARE, OP_START, OP_STOP, OP_KEEP, OP_REMOVE };
 
@@ -74,7 +75,7 @@ struct worker {
 	struct assign_position seen; /* of the latest assignments */
 	bool seen_unsaved;
 	bool checkpointing;
-	uv_timer_t timer;
+	struct timer timer;
 	struct work *works;
 	struct multimap by_template, by_network, by_secret, by_slot; /* see worker_index.c */
 	struct session_assign pending; /* buffered messages with `more` set */

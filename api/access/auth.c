@@ -231,7 +231,7 @@ static int auth_confirm(void *arg, struct api_req *r, struct err *e)
 
 /* Open connections */
 
-static void auth_tick(uv_timer_t *t)
+static void auth_tick(struct timer *t)
 {
 	struct api_auth *a = t->data;
 
@@ -248,7 +248,7 @@ static void auth_tick(uv_timer_t *t)
 /* Defers the check, because closing a connection runs its handler, which may use the store. */
 static void auth_tick_now(struct api_auth *a)
 {
-	(void)uv_timer_start(&a->tick, auth_tick, 0, TICK_MS);
+	timer_repeat(&a->tick, auth_tick, 0, TICK_MS);
 }
 
 static void auth_store_changed(void *arg, const struct object *old, const struct object *cur)
@@ -345,10 +345,8 @@ struct api_auth *api_auth_new(const struct api_auth_config *config)
 	a->config = *config;
 	a->watch = (struct store_watch){
 		.changed = auth_store_changed, .applied = auth_store_applied, .arg = a};
-	(void)uv_timer_init(config->loop, &a->tick);
-	(void)uv_timer_init(config->loop, &a->barrier_timer);
-	a->tick.data = a->barrier_timer.data = a;
-	a->handles = 2;
+	timer_init(&a->tick, config->loop, a);
+	timer_init(&a->barrier_timer, config->loop, a);
 	if (config->swarm_certificate)
 		a->server_cert = server_cert_new(config);
 	api_router_authenticator(config->router, &hooks);
@@ -357,12 +355,9 @@ struct api_auth *api_auth_new(const struct api_auth_config *config)
 	return a;
 }
 
-static void auth_timer_closed(uv_handle_t *h)
+static void auth_timer_closed(struct timer *timer)
 {
-	struct api_auth *a = h->data;
-
-	if (--a->handles == 0)
-		free(a);
+	free(timer->data);
 }
 
 void api_auth_close(struct api_auth *a)
@@ -374,6 +369,6 @@ void api_auth_close(struct api_auth *a)
 	api_router_authenticator(a->config.router, NULL);
 	certs_done(&a->client_roots);
 	free(a->server_roots);
-	uv_close((uv_handle_t *)&a->tick, auth_timer_closed);
-	uv_close((uv_handle_t *)&a->barrier_timer, auth_timer_closed);
+	timer_close_then(&a->tick, auth_timer_closed);
+	timer_close(&a->barrier_timer);
 }

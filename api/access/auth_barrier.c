@@ -78,7 +78,7 @@ static void barrier_leader_found(void *arg, int status, const struct control_ans
 		a->barrier = manager_read_barrier(a->manager, barrier_ended, a);
 }
 
-static void barrier_start(uv_timer_t *t)
+static void barrier_start(struct timer *t)
 {
 	struct api_auth *a = t->data;
 	struct manager_call *call;
@@ -94,10 +94,9 @@ void auth_barrier_request(struct api_auth *a)
 {
 	uint64_t now_ms = clock_mono_ms(), due_ms = a->barrier_ms + LIMIT_TOKEN_BARRIER_MS;
 
-	if (a->barrier_running || uv_is_active((uv_handle_t *)&a->barrier_timer))
+	if (a->barrier_running || timer_is_active(&a->barrier_timer))
 		return;
-	(void)uv_timer_start(&a->barrier_timer, barrier_start,
-			     due_ms > now_ms ? due_ms - now_ms : 0, 0);
+	timer_start(&a->barrier_timer, barrier_start, due_ms > now_ms ? due_ms - now_ms : 0);
 }
 
 void auth_barrier_stop(struct api_auth *a)
@@ -105,7 +104,7 @@ void auth_barrier_stop(struct api_auth *a)
 	struct err e = ERR_INIT;
 
 	manager_cancel(TAKE_PTR(a->barrier));
-	(void)uv_timer_stop(&a->barrier_timer);
+	timer_stop(&a->barrier_timer);
 	a->barrier_running = false;
 	(void)err_set(&e, -EAGAIN, "this node's manager is stopping");
 	while (a->waiters)

@@ -6,6 +6,7 @@
 #include "api/access/auth.h"
 #include "api/gate.h"
 #include "base/crypt/api_cert.h"
+#include "base/timer.h"
 #include "model/value/identity.h"
 
 #define VERIFIED_SLOTS 256
@@ -52,8 +53,7 @@ struct api_auth {
 	struct api_auth_config config;
 	struct manager *manager; /* NULL unless one is running */
 	struct store_watch watch;
-	uv_timer_t tick, barrier_timer;
-	unsigned handles; /* timers that are not closed yet */
+	struct timer tick, barrier_timer;
 
 	struct certs client_roots;
 	char *server_roots;

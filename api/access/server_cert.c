@@ -15,6 +15,7 @@
 #include "base/limits/crypt.h"
 #include "base/limits/token.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "base/timers.h"
 
 #define CHECK_MS 10000 /* interval of the check for renewal */
@@ -39,7 +40,7 @@ struct server_cert {
 	struct api_swarm *swarm;
 	struct strs names; /* from the operator */
 	struct manager *manager;
-	uv_timer_t timer;
+	struct timer timer;
 	struct manager_call *creating; /* the request that creates the CA */
 	struct renewal *renewal;
 	int64_t issued_ns;              /* 0 if there is no certificate */
@@ -48,11 +49,11 @@ struct server_cert {
 	struct err trouble;
 };
 
-static void cert_check(uv_timer_t *t);
+static void cert_check(struct timer *t);
 
 static void check_in(struct server_cert *s, int64_t delay_ms)
 {
-	(void)uv_timer_start(&s->timer, cert_check, (uint64_t)delay_ms, 0);
+	timer_start(&s->timer, cert_check, (uint64_t)delay_ms);
 }
 
 static void cert_failed(struct server_cert *s, const struct err *e)
@@ -220,7 +221,7 @@ static void ca_created(void *arg, int status, const struct control_answer *answe
 	check_in(s, status < 0 ? RETRY_MS : LEADER_MS);
 }
 
-static void cert_check(uv_timer_t *t)
+static void cert_check(struct timer *t)
 {
 	struct server_cert *s = t->data;
 	const struct api_ca *ca = api_ca_get(manager_store(s->manager));
@@ -243,8 +244,7 @@ struct server_cert *server_cert_new(const struct api_auth_config *config)
 	s->swarm = config->swarm;
 	for (size_t i = 0; config->names && i < config->names->n; i++)
 		strs_add(&s->names, config->names->v[i]);
-	(void)uv_timer_init(config->loop, &s->timer);
-	s->timer.data = s;
+	timer_init(&s->timer, config->loop, s);
 	return s;
 }
 
@@ -253,12 +253,12 @@ static void cert_stop(struct server_cert *s)
 	manager_cancel(TAKE_PTR(s->creating));
 	if (s->renewal)
 		TAKE_PTR(s->renewal)->owner = NULL;
-	(void)uv_timer_stop(&s->timer);
+	timer_stop(&s->timer);
 }
 
-static void cert_closed(uv_handle_t *h)
+static void cert_closed(struct timer *timer)
 {
-	struct server_cert *s = h->data;
+	struct server_cert *s = timer->data;
 
 	strs_done(&s->names);
 	free(s);
@@ -269,7 +269,7 @@ void server_cert_close(struct server_cert *s)
 	if (!s)
 		return;
 	cert_stop(s);
-	uv_close((uv_handle_t *)&s->timer, cert_closed);
+	timer_close_then(&s->timer, cert_closed);
 }
 
 void server_cert_manager(struct server_cert *s, struct manager *m)

@@ -206,7 +206,7 @@ void audit_counts_record(struct api_audit *a)
 	coalescer_flush(&a->coalescer, record_write, a);
 }
 
-static void window_end(uv_timer_t *t)
+static void window_end(struct timer *t)
 {
 	struct api_audit *a = t->data;
 
@@ -216,8 +216,8 @@ static void window_end(uv_timer_t *t)
 
 static bool window_admit(struct api_audit *a, enum audit_class cls, const struct audit_record *r)
 {
-	if (!uv_is_active((uv_handle_t *)&a->window))
-		(void)uv_timer_start(&a->window, window_end, LIMIT_AUDIT_WINDOW_MS, 0);
+	if (!timer_is_active(&a->window))
+		timer_start(&a->window, window_end, LIMIT_AUDIT_WINDOW_MS);
 	return coalescer_admit(&a->coalescer, cls, r);
 }
 
@@ -332,13 +332,12 @@ struct api_audit *api_audit_new(const struct api_audit_config *config)
 	journal_init(&a->journals[AUDIT_HOST], dir, "host", LIMIT_AUDIT_HOST_FILE);
 	journal_init(&a->journals[AUDIT_ERROR], dir, "errors", LIMIT_AUDIT_ERROR_FILE);
 	journal_init(&a->journals[AUDIT_ANONYMOUS], dir, "anonymous", LIMIT_AUDIT_ANONYMOUS_FILE);
-	(void)uv_timer_init(config->loop, &a->window);
-	(void)uv_timer_init(config->loop, &a->replicator.timer);
+	timer_init(&a->window, config->loop, a);
+	timer_init(&a->replicator.timer, config->loop, a);
 	if (uv_async_init(config->loop, &a->reported, reports_record) < 0)
 		abort(); /* the loop already has the descriptor that this needs */
 	(void)pthread_mutex_init(&a->lock, NULL);
-	a->window.data = a->replicator.timer.data = a->reported.data = a;
-	a->handles = 3;
+	a->reported.data = a;
 	if (config->sink.arg)
 		a->stream = audit_stream_new(config->loop, dir, &config->sink);
 	api_router_observe(config->router, on_response, a);
@@ -358,8 +357,6 @@ static void audit_handle_closed(uv_handle_t *h)
 {
 	struct api_audit *a = h->data;
 
-	if (--a->handles > 0)
-		return;
 	for (size_t i = 0; i < ARRAY_LEN(a->journals); i++)
 		journal_done(&a->journals[i]);
 	(void)pthread_mutex_destroy(&a->lock);
@@ -377,6 +374,6 @@ void api_audit_close(struct api_audit *a)
 	if (a->stream)
 		audit_stream_close(TAKE_PTR(a->stream));
 	uv_close((uv_handle_t *)&a->reported, audit_handle_closed);
-	uv_close((uv_handle_t *)&a->window, audit_handle_closed);
-	uv_close((uv_handle_t *)&a->replicator.timer, audit_handle_closed);
+	timer_close(&a->window);
+	timer_close(&a->replicator.timer);
 }

@@ -6,11 +6,12 @@
 #include "api/audit/audit.h"
 #include "api/audit/coalesce.h"
 #include "api/audit/journal.h"
+#include "base/timer.h"
 #include "manager/manager.h"
 
 /* Copies local records into the store. See replicate.c. */
 struct replicator {
-	uv_timer_t timer;
+	struct timer timer;
 	struct manager_call *call;
 	struct journal_position done[AUDIT_LOCAL_CLASSES]; /* the store has what precedes these */
 	struct journal_position sent[AUDIT_LOCAL_CLASSES]; /* the end of the current batch */
@@ -27,13 +28,12 @@ struct api_audit {
 	struct manager *manager; /* NULL unless one is running */
 	struct journal journals[AUDIT_LOCAL_CLASSES];
 	struct coalescer coalescer;
-	uv_timer_t window; /* ends the coalescer's window */
+	struct timer window; /* ends the coalescer's window */
 	struct replicator replicator;
 	struct audit_stream *stream; /* NULL without a sink */
 	uv_async_t reported;         /* see audit_work_report() */
 	pthread_mutex_t lock;        /* protects `reports` */
 	LIST_OF(struct audit_record *) reports;
-	unsigned handles; /* those that are not closed yet */
 };
 
 /* Records the requests that have only been counted so far. */

@@ -17,11 +17,11 @@
 #define DOUBLINGS 4      /* of that delay after failures */
 #define VISITED_MAX 2000 /* records examined in one event-loop iteration */
 
-static void batch_start(uv_timer_t *t);
+static void batch_start(struct timer *t);
 
 static void batch_schedule(struct replicator *r, uint64_t delay_ms)
 {
-	(void)uv_timer_start(&r->timer, batch_start, delay_ms, 0);
+	timer_start(&r->timer, batch_start, delay_ms);
 }
 
 static void batch_done(void *arg, int status, const struct control_answer *answer,
@@ -100,7 +100,7 @@ static void batch_fill(struct api_audit *a, enum audit_class cls, struct control
 	journal_reader_close(&reader);
 }
 
-static void batch_start(uv_timer_t *t)
+static void batch_start(struct timer *t)
 {
 	struct control_request request = {.op = CONTROL_AUDIT_APPEND};
 	struct api_audit *a = t->data;
@@ -124,7 +124,7 @@ void audit_replicate(struct api_audit *a)
 	struct replicator *r = &a->replicator;
 
 	r->added = true;
-	if (a->manager && !r->call && !uv_is_active((uv_handle_t *)&r->timer))
+	if (a->manager && !r->call && !timer_is_active(&r->timer))
 		batch_schedule(r, DELAY_MS);
 }
 
@@ -133,7 +133,7 @@ void audit_replicate_reset(struct api_audit *a)
 	struct replicator *r = &a->replicator;
 
 	manager_cancel(TAKE_PTR(r->call));
-	(void)uv_timer_stop(&r->timer);
+	timer_stop(&r->timer);
 	memset(r->done, 0, sizeof r->done);
 	memset(r->skipped, 0, sizeof r->skipped);
 	r->failures = 0;

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timer.h"
 #include "manager/manager.h"
 #include "model/value/identity.h"
 
@@ -40,7 +41,7 @@ struct audit_stream {
 	struct buf unspooled; /* the newest lines; they stay here while the disk is full */
 	struct store *store;
 	struct store_watch watch;
-	uv_timer_t timer;
+	struct timer timer;
 	uint64_t poll_ms;
 
 	/* These four are saved. */
@@ -59,7 +60,7 @@ struct audit_stream {
 	bool failure_logged;
 };
 
-static void stream_tick(uv_timer_t *t);
+static void stream_tick(struct timer *t);
 
 /* Returns the number at the end of a line, or 0 if the line is damaged. */
 static uint64_t line_sequence(const char *line, size_t n)
@@ -154,8 +155,8 @@ static void stream_commit(struct audit_stream *s)
 {
 	spool_write(s);
 	state_save(s);
-	if (!uv_is_active((uv_handle_t *)&s->timer))
-		(void)uv_timer_start(&s->timer, stream_tick, POLL_MIN_MS, 0);
+	if (!timer_is_active(&s->timer))
+		timer_start(&s->timer, stream_tick, POLL_MIN_MS);
 }
 
 void audit_stream_add(struct audit_stream *s, const struct audit_record *r)
@@ -316,7 +317,7 @@ static void stream_advance(struct audit_stream *s)
 		batch_send(s);
 }
 
-static void stream_tick(uv_timer_t *t)
+static void stream_tick(struct timer *t)
 {
 	struct audit_stream *s = t->data;
 
@@ -324,7 +325,7 @@ static void stream_tick(uv_timer_t *t)
 	stream_log(s);
 	s->poll_ms = MIN_OF(2 * s->poll_ms + POLL_MIN_MS, (uint64_t)POLL_MAX_MS);
 	if (s->settled < s->last || s->lost > s->lost_logged)
-		(void)uv_timer_start(t, stream_tick, s->poll_ms, 0);
+		timer_start(t, stream_tick, s->poll_ms);
 }
 
 void audit_stream_status(struct audit_stream *s, struct audit_stream_status *ret)
@@ -347,16 +348,10 @@ struct audit_stream *audit_stream_new(uv_loop_t *loop, const char *dir,
 	buf_init(&s->unspooled, LIMIT_AUDIT_UNSPOOLED);
 	journal_init(&s->spool, dir, "stream", LIMIT_AUDIT_SPOOL_FILE);
 	s->spool.all_classes = true;
-	(void)uv_timer_init(loop, &s->timer);
-	s->timer.data = s;
+	timer_init(&s->timer, loop, s);
 	state_load(s);
 	stream_commit(s);
 	return s;
-}
-
-static void stream_timer_closed(uv_handle_t *h)
-{
-	free(h->data);
 }
 
 void audit_stream_close(struct audit_stream *s)
@@ -377,5 +372,6 @@ void audit_stream_close(struct audit_stream *s)
 	buf_done(&s->unspooled);
 	free(s->applied.v);
 	free(s->batch.v);
-	uv_close((uv_handle_t *)&s->timer, stream_timer_closed);
+	timer_close(&s->timer);
+	free(s);
 }

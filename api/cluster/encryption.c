@@ -9,6 +9,7 @@
 #include "api/error.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/timer.h"
 #include "manager/manager_encryption.h"
 
 #define POLL_MS 100
@@ -16,10 +17,10 @@
 struct switching {
 	struct api_req *r; /* NULL once it has been answered */
 	struct encryption_switch state;
-	uv_timer_t timer;
+	struct timer timer;
 };
 
-static void switching_poll(uv_timer_t *timer);
+static void switching_poll(struct timer *timer);
 
 static struct manager *switching_manager(const struct switching *w)
 {
@@ -36,7 +37,7 @@ static void switching_sent(void *arg, int status, const struct control_answer *a
 	w->r->pending = NULL;
 	w->r->recorded |= status >= 0 && answer->recorded;
 	encryption_switch_sent(&w->state, status, e);
-	(void)uv_timer_start(&w->timer, switching_poll, POLL_MS, 0);
+	timer_start(&w->timer, switching_poll, POLL_MS);
 }
 
 static void success_reply(struct api_req *r, struct manager *m)
@@ -47,7 +48,7 @@ static void success_reply(struct api_req *r, struct manager *m)
 	api_reply_json(r, 200, &json);
 }
 
-static void switching_poll(uv_timer_t *timer)
+static void switching_poll(struct timer *timer)
 {
 	struct switching *w = timer->data;
 	struct manager *m = switching_manager(w);
@@ -63,7 +64,7 @@ static void switching_poll(uv_timer_t *timer)
 		rc = err_set(&r->err, -EAGAIN,
 			     "this node is no longer a manager: repeat the command on another one");
 	if (rc == -EINPROGRESS) {
-		(void)uv_timer_start(timer, switching_poll, POLL_MS, 0);
+		timer_start(timer, switching_poll, POLL_MS);
 	} else if (rc > 0) {
 		const struct control_request request = {.op = (uint32_t)rc};
 
@@ -94,14 +95,14 @@ static void switching_gone(struct api_req *r)
 		return;
 	m = switching_manager(w);
 	w->r = NULL;
-	(void)uv_timer_stop(&w->timer);
+	timer_stop(&w->timer);
 	manager_cancel(TAKE_PTR(r->pending));
 	if (m && w->state.on && !w->state.stored)
 		(void)api_control_send(r, m, &request, abort_done, NULL);
 	api_reply_fail(r, -ECANCELED, "the client disconnected");
 }
 
-static void switching_closed(uv_handle_t *timer)
+static void switching_closed(struct timer *timer)
 {
 	free(timer->data);
 }
@@ -110,7 +111,7 @@ static void switching_free(void *state)
 {
 	struct switching *w = state;
 
-	uv_close((uv_handle_t *)&w->timer, switching_closed);
+	timer_close_then(&w->timer, switching_closed);
 }
 
 static void switching_start(struct api_req *r, struct manager *m)
@@ -120,8 +121,7 @@ static void switching_start(struct api_req *r, struct manager *m)
 
 	w->r = r;
 	w->state.on = strcmp(r->name->method, "POST") == 0;
-	(void)uv_timer_init(engine_loop(swarm->engine), &w->timer);
-	w->timer.data = w;
+	timer_init(&w->timer, engine_loop(swarm->engine), w);
 	api_req_own(r, w, switching_gone, switching_free);
 	switching_poll(&w->timer);
 }

@@ -26,6 +26,7 @@
 #include "base/limits/engine.h"
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
+#include "base/timer.h"
 
 /* A client that is attached to an exec. */
 struct exec_client {
@@ -36,21 +37,15 @@ struct exec_client {
 	bool marked;     /* it gets the empty frames */
 	bool detachable; /* it has a terminal, so the client can detach with `keys` */
 	struct detach_keys keys;
-	struct websocket *ws;  /* NULL unless the client uses WebSocket */
-	uv_timer_t *heartbeat; /* NULL unless such a client has requested one */
+	struct websocket *ws;   /* NULL unless the client uses WebSocket */
+	struct timer heartbeat; /* is active if such a client has requested one */
 	bool output_over;
 	struct buf out; /* output that did not fit into the client's queue */
 };
 
-static void heartbeat_free(uv_handle_t *timer)
-{
-	free(timer);
-}
-
 static void exec_client_free(struct exec_client *j)
 {
-	if (j->heartbeat)
-		uv_close((uv_handle_t *)j->heartbeat, heartbeat_free);
+	timer_close(&j->heartbeat);
 	if (j->x)
 		task_exec_leave(TAKE_PTR(j->x));
 	if (j->h && j->ws) {
@@ -86,7 +81,7 @@ static bool exec_out_flush(struct exec_client *j)
 }
 
 /* Sends an empty message. */
-static void heartbeat_send(uv_timer_t *timer)
+static void heartbeat_send(struct timer *timer)
 {
 	struct exec_client *j = timer->data;
 
@@ -103,10 +98,8 @@ static void heartbeat_start(struct exec_client *j, const struct api_req *r)
 
 	if (!ms)
 		return;
-	j->heartbeat = xcalloc(1, sizeof *j->heartbeat);
-	(void)uv_timer_init(engine_loop(swarm->engine), j->heartbeat);
-	j->heartbeat->data = j;
-	(void)uv_timer_start(j->heartbeat, heartbeat_send, ms, ms);
+	timer_init(&j->heartbeat, engine_loop(swarm->engine), j);
+	timer_repeat(&j->heartbeat, heartbeat_send, ms, ms);
 }
 
 static bool exec_on_output(void *arg, int stream, const void *p, size_t n)

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/timer.h"
 
 struct listening {
 	struct engine *engine;
@@ -26,16 +27,11 @@ struct listening {
 	struct compose_subscriber subscriber;
 	struct http_stream *stream;
 	struct filters filters;
-	uv_timer_t *until; /* NULL if there is no end time */
+	struct timer until; /* is active if there is an end time */
 	int64_t since_ns, until_ns;
 	int minor;
 	bool watching, sequence;
 };
-
-static void events_timer_closed(uv_handle_t *h)
-{
-	free(h);
-}
 
 /* Stops receiving events, but leaves the stream open. */
 static void listen_stop(struct listening *l)
@@ -46,8 +42,7 @@ static void listen_stop(struct listening *l)
 	}
 	engine_counters(l->engine)->subscribers -= l->watching;
 	l->watching = false;
-	if (l->until)
-		uv_close((uv_handle_t *)TAKE_PTR(l->until), events_timer_closed);
+	timer_close(&l->until);
 }
 
 static void listen_free(void *state)
@@ -95,7 +90,7 @@ static void on_replayed(void *arg, const struct engine_event *ev)
 		events_on_event(l, ev);
 }
 
-static void on_until(uv_timer_t *timer)
+static void on_until(struct timer *timer)
 {
 	listen_end(timer->data);
 }
@@ -116,11 +111,8 @@ static int args_read(struct api_req *r, struct listening *l, int64_t now_ns)
 
 static void until_start(struct listening *l, int64_t now_ns)
 {
-	l->until = xcalloc(1, sizeof *l->until);
-	(void)uv_timer_init(engine_loop(l->engine), l->until);
-	l->until->data = l;
-	(void)uv_timer_start(l->until, on_until, (uint64_t)((l->until_ns - now_ns) / NS_PER_MS) + 1,
-			     0);
+	timer_init(&l->until, engine_loop(l->engine), l);
+	timer_start(&l->until, on_until, (uint64_t)((l->until_ns - now_ns) / NS_PER_MS) + 1);
 }
 
 /* Returns the stream's Content-Type. Clients can choose it from API 1.52 on. */

@@ -9,6 +9,7 @@
 #include "api/stack/ship.h"
 #include "base/limits/swarm/shipped.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "base/timers.h"
 #include "manager/manager_sharing.h"
 #include "model/service/mount.h"
@@ -23,11 +24,11 @@ struct ship_quorum {
 	struct originals_query query;
 	struct strs sources;
 	struct strs *holders; /* node IDs, for each of `sources` */
-	uv_timer_t timer;
+	struct timer timer;
 	uint64_t deadline_ms, delay_ms;
 };
 
-static void quorum_on_closed(uv_handle_t *timer)
+static void quorum_on_closed(struct timer *timer)
 {
 	struct ship_quorum *w = timer->data;
 
@@ -65,7 +66,7 @@ static size_t scarce_find(const struct ship_quorum *w, const struct strs *voters
 	return fewest;
 }
 
-static void quorum_poll(uv_timer_t *timer)
+static void quorum_poll(struct timer *timer)
 {
 	struct ship_quorum *w = timer->data;
 	struct stack_change *c = w->change;
@@ -86,12 +87,12 @@ static void quorum_poll(uv_timer_t *timer)
 			copies, voters.n);
 	} else if (scarce.n) {
 		sharing_originals_query(&w->query, &scarce);
-		(void)uv_timer_start(timer, quorum_poll, w->delay_ms, 0);
+		timer_start(timer, quorum_poll, w->delay_ms);
 		w->delay_ms = MIN_OF(w->delay_ms * 3 / 2, (uint64_t)POLL_MAX_MS);
 		return;
 	}
 	sharing_originals_cancel(&w->query);
-	uv_close((uv_handle_t *)timer, quorum_on_closed);
+	timer_close_then(timer, quorum_on_closed);
 	c->awaits_copies = false;
 	if (e.code)
 		c->resolved(c, &e);
@@ -133,8 +134,7 @@ void stack_files_replicate(struct stack_change *c, struct manager *m)
 					  uv_now(engine_loop(c->engine)) + (uint64_t)limit_ms,
 				  .delay_ms = POLL_FIRST_MS};
 	sharing_originals_open(m, &w->query);
-	(void)uv_timer_init(engine_loop(c->engine), &w->timer);
-	w->timer.data = w;
+	timer_init(&w->timer, engine_loop(c->engine), w);
 	c->awaits_copies = true;
 	quorum_poll(&w->timer);
 }

@@ -16,6 +16,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/timer.h"
 #include "manager/manager_problems.h"
 #include "manager/manager_stack.h"
 #include "model/service/blame.h"
@@ -46,7 +47,7 @@ struct awaited_service {
 
 struct stack_waiter {
 	struct stack_change *change;
-	uv_timer_t timer;
+	struct timer timer;
 	struct http_stream *stream; /* NULL with ?progress=0 */
 	LIST_OF(struct awaited_service) services;
 	int64_t readable_at;
@@ -54,7 +55,7 @@ struct stack_waiter {
 	bool changes;      /* the request has created or updated a service */
 };
 
-static void waiter_closed(uv_handle_t *timer)
+static void waiter_closed(struct timer *timer)
 {
 	struct stack_waiter *w = timer->data;
 
@@ -72,7 +73,7 @@ static void waiter_closed(uv_handle_t *timer)
 static void waiter_close(struct stack_waiter *w)
 {
 	w->change->waiter = NULL;
-	uv_close((uv_handle_t *)&w->timer, waiter_closed);
+	timer_close_then(&w->timer, waiter_closed);
 }
 
 void stack_wait_cancel(struct stack_waiter *w)
@@ -298,7 +299,7 @@ static void service_hold(const struct stack_waiter *w, struct awaited_service *a
 			a->result = VERDICT_HELD;
 }
 
-static void waiter_poll(uv_timer_t *timer)
+static void waiter_poll(struct timer *timer)
 {
 	struct stack_waiter *w = timer->data;
 	const struct api_swarm *swarm = w->change->r->ctx;
@@ -331,8 +332,9 @@ static void waiter_poll(uv_timer_t *timer)
 	if (failed || !waits)
 		waiter_conclude(w, manager_store(m), failed);
 	else
-		uv_timer_set_repeat(timer, POLL_MS + (uint64_t)((clock_mono_ns() - now) *
-								POLL_SHARE / NS_PER_MS));
+		timer_repeat(timer, waiter_poll,
+			     POLL_MS + (uint64_t)((clock_mono_ns() - now) * POLL_SHARE / NS_PER_MS),
+			     POLL_MS);
 }
 
 static void waiter_add(struct stack_waiter *w, const struct stack_outcome *o,
@@ -385,7 +387,6 @@ void stack_wait_start(struct stack_change *c)
 			waiter_add(w, o, v ? &v->content.awaited : &c->request.content.awaited);
 	if (c->streams)
 		w->stream = stream_begin(c);
-	(void)uv_timer_init(engine_loop(swarm->engine), &w->timer);
-	w->timer.data = w;
-	(void)uv_timer_start(&w->timer, waiter_poll, 0, POLL_MS);
+	timer_init(&w->timer, engine_loop(swarm->engine), w);
+	timer_repeat(&w->timer, waiter_poll, 0, POLL_MS);
 }

@@ -18,6 +18,7 @@
 #include "base/http/http_tls.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/timer.h"
 
 #define READ_BLOCK (32u << 10)
 #define CUT_MS 1000 /* time for a slow client to receive the cut-off notice */
@@ -33,7 +34,7 @@ struct http_hijack {
 		uv_pipe_t pipe;
 		uv_tcp_t tcp;
 	} u;
-	uv_timer_t timer; /* delivers early bytes; after close, the linger timeout */
+	struct timer timer; /* delivers early bytes; after close, the linger timeout */
 	uv_shutdown_t shutdown;
 	struct http_watch watch; /* after the client's EOF, detects a full disconnect */
 	struct http_hijack_cb cb;
@@ -44,7 +45,6 @@ struct http_hijack {
 	int fd;                             /* owned until the stream takes it over */
 	enum hijack_end end;
 	bool open, paused, eof, lost, notified, refused, closing, listed;
-	int handles;
 };
 
 struct hijack_write {
@@ -100,10 +100,8 @@ static void on_handle_closed(uv_handle_t *handle)
 {
 	struct http_hijack *h = handle->data;
 
-	if (--h->handles == 0) {
-		list_remove(h);
-		hijack_free(h);
-	}
+	list_remove(h);
+	hijack_free(h);
 }
 
 /* Lets a TLS client see that the output is incomplete. */
@@ -115,13 +113,13 @@ static void mark_truncated(const struct http_hijack *h)
 
 static void close_now(struct http_hijack *h)
 {
-	if (uv_is_closing((uv_handle_t *)&h->timer))
+	if (timer_is_closed(&h->timer))
 		return;
 	if (h->first)
 		mark_truncated(h);
 	if (h->server)
 		http_watch_stop(h->server, &h->watch);
-	uv_close((uv_handle_t *)&h->timer, on_handle_closed);
+	timer_close(&h->timer);
 	uv_close((uv_handle_t *)&h->u.stream, on_handle_closed);
 }
 
@@ -200,19 +198,19 @@ static void on_read_late(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 }
 
 /* The linger timeout. Resets TCP if data is unsent, so that the client sees the truncation. */
-static void on_linger_timeout(uv_timer_t *timer)
+static void on_linger_timeout(struct timer *timer)
 {
 	struct http_hijack *h = timer->data;
 
-	if (h->queued && h->u.stream.type == UV_TCP && !uv_is_closing((uv_handle_t *)timer) &&
+	if (h->queued && h->u.stream.type == UV_TCP && !timer_is_closed(timer) &&
 	    uv_tcp_close_reset(&h->u.tcp, on_handle_closed) == 0)
-		uv_close((uv_handle_t *)timer, on_handle_closed);
+		timer_close(timer);
 	else
 		close_now(h);
 }
 
 /* Starts reading. Bytes that arrived with the request are delivered first. */
-static void on_start(uv_timer_t *timer)
+static void on_start(struct timer *timer)
 {
 	struct http_hijack *h = timer->data;
 
@@ -239,7 +237,7 @@ void http_hijack_pause(struct http_hijack *h, bool paused)
 	if (paused)
 		uv_read_stop(&h->u.stream);
 	else
-		uv_timer_start(&h->timer, on_start, 0, 0);
+		timer_start(&h->timer, on_start, 0);
 }
 
 int http_hijack_lend(struct http_hijack *h, struct buf *ret_early)
@@ -270,8 +268,8 @@ static void close_gracefully(struct http_hijack *h)
 {
 	if (h->eof || h->lost || !h->server || h->server->closing)
 		close_now(h);
-	else if (!uv_is_active((uv_handle_t *)&h->timer))
-		uv_timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS, 0);
+	else if (!timer_is_active(&h->timer))
+		timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS);
 }
 
 static void on_shutdown(uv_shutdown_t *req, int status)
@@ -434,7 +432,7 @@ void http_hijack_close(struct http_hijack *h)
 	if (h->closing)
 		return;
 	uv_read_stop(&h->u.stream);
-	uv_timer_stop(&h->timer);
+	timer_stop(&h->timer);
 	if (!h->lost)
 		http_hijack_end(h);
 	h->closing = true;
@@ -445,7 +443,7 @@ void http_hijack_close(struct http_hijack *h)
 	else if (h->end == HIJACK_ENDED)
 		close_gracefully(h);
 	else if (h->server && h->server->closing)
-		uv_timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS, 0);
+		timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS);
 	/* Otherwise a connected client may take as long as it needs. */
 }
 
@@ -464,9 +462,7 @@ static int stream_open(struct http_hijack *h)
 	uv_loop_t *loop = h->server->loop;
 	int rc;
 
-	uv_timer_init(loop, &h->timer);
-	h->timer.data = h;
-	h->handles = 2;
+	timer_init(&h->timer, loop, h);
 	if (is_tcp(h->fd)) {
 		uv_tcp_init(loop, &h->u.tcp);
 		rc = uv_tcp_open(&h->u.tcp, h->fd);
@@ -527,7 +523,7 @@ void http_hijack_start(struct http_req *req, int fd, const char *extra, size_t e
 	if (h->server->closing)
 		interrupt(h);
 	if (!h->paused && !h->closing)
-		uv_timer_start(&h->timer, on_start, 0, 0);
+		timer_start(&h->timer, on_start, 0);
 }
 
 static void reply_hijack(struct http_req *req, enum http_response_kind kind, const char *type,
@@ -562,11 +558,11 @@ void http_hijack_stop_all(struct http_server *s, bool force)
 		if (h->closing && h->end == HIJACK_ENDED)
 			close_now(h);
 		else if (force && h->closing && cut_notice_queue(h))
-			uv_timer_start(&h->timer, on_linger_timeout, CUT_MS, 0);
+			timer_start(&h->timer, on_linger_timeout, CUT_MS);
 		else if (force && h->closing)
 			close_now(h);
-		else if (h->closing && !uv_is_active((uv_handle_t *)&h->timer))
-			uv_timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS, 0);
+		else if (h->closing && !timer_is_active(&h->timer))
+			timer_start(&h->timer, on_linger_timeout, LIMIT_HTTP_LINGER_MS);
 		if (force) {
 			list_remove(h);
 			h->server = NULL;

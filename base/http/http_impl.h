@@ -13,6 +13,7 @@
 #include "base/http/http_filter.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
+#include "base/timer.h"
 
 /* A descriptor in the server's own epoll set, watched for a disconnect. */
 struct http_watch {
@@ -71,12 +72,12 @@ struct http_server {
 	uv_loop_t *loop;
 	struct http_server_opts opts;
 	struct MHD_Daemon *mhd;
-	uv_poll_t mhd_poll;   /* the library's epoll descriptor */
-	uv_timer_t mhd_timer; /* the library's next deadline */
-	uv_idle_t mhd_soon;   /* runs it in the next loop iteration */
-	uv_poll_t gone_poll;  /* polls gone_fd */
-	uv_timer_t sweep;
-	uv_timer_t grace;
+	uv_poll_t mhd_poll;     /* the library's epoll descriptor */
+	struct timer mhd_timer; /* the library's next deadline */
+	uv_idle_t mhd_soon;     /* runs it in the next loop iteration */
+	uv_poll_t gone_poll;    /* polls gone_fd */
+	struct timer sweep;
+	struct timer grace;
 	int gone_fd; /* our epoll set of suspended connections */
 	int idle_fd; /* our epoll set of connections on which a request line may be arriving */
 	struct http_listener *listeners[LIMIT_HTTP_SOCKETS];

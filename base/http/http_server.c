@@ -23,7 +23,7 @@ uint64_t http_now_ms(void)
 	return clock_mono_ms();
 }
 
-static void on_mhd_timer(uv_timer_t *timer);
+static void on_mhd_timer(struct timer *timer);
 static void on_mhd_soon(uv_idle_t *idle);
 static void server_settle(struct http_server *s);
 
@@ -57,17 +57,17 @@ void http_server_run(struct http_server *s)
 	MHD_run(s->mhd);
 	http_conns_adopted(s);
 	s->running = false;
-	uv_timer_stop(&s->mhd_timer);
+	timer_stop(&s->mhd_timer);
 	(void)uv_idle_stop(&s->mhd_soon);
 	ms = http_parked_settle(s, library_delay_ms(s));
 	if (s->again || ms == 0)
 		next_turn(s);
 	else if (ms != UINT64_MAX)
-		uv_timer_start(&s->mhd_timer, on_mhd_timer, ms, 0);
+		timer_start(&s->mhd_timer, on_mhd_timer, ms);
 	server_settle(s);
 }
 
-static void on_mhd_timer(uv_timer_t *timer)
+static void on_mhd_timer(struct timer *timer)
 {
 	http_server_run(container_of(timer, struct http_server, mhd_timer));
 }
@@ -150,7 +150,7 @@ static void sweep_lingers(struct http_server *s, uint64_t now_ms)
  * Enforces the header and idle timeouts. The library's own timeout restarts with each byte, so it
  * does not stop clients that trickle a request.
  */
-static void on_sweep(uv_timer_t *timer)
+static void on_sweep(struct timer *timer)
 {
 	struct http_server *s = container_of(timer, struct http_server, sweep);
 	uint64_t now_ms = http_now_ms();
@@ -176,13 +176,13 @@ static void on_sweep(uv_timer_t *timer)
 		http_server_accepting(s, true);
 	/* Do not wake an idle daemon every second. */
 	if (!s->conns && s->lingers_count == 0 && s->accepting)
-		uv_timer_stop(timer);
+		timer_stop(timer);
 }
 
 void http_server_sweep(struct http_server *s)
 {
-	if (!s->stopped && !uv_is_active((uv_handle_t *)&s->sweep))
-		uv_timer_start(&s->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
+	if (!s->stopped && !timer_is_active(&s->sweep))
+		timer_repeat(&s->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
 }
 
 bool http_server_full(const struct http_server *s)
@@ -229,11 +229,11 @@ static int start_watches(struct http_server *s, struct err *e)
 	}
 	if (rc < 0)
 		return err_code(e, rc, "cannot start the HTTP server");
-	uv_timer_init(s->loop, &s->mhd_timer);
+	timer_init(&s->mhd_timer, s->loop, NULL);
 	(void)uv_idle_init(s->loop, &s->mhd_soon);
-	uv_timer_init(s->loop, &s->sweep);
-	uv_timer_init(s->loop, &s->grace);
-	s->handles = 6;
+	timer_init(&s->sweep, s->loop, NULL);
+	timer_init(&s->grace, s->loop, NULL);
+	s->handles = 3;
 	uv_poll_start(&s->gone_poll, UV_READABLE, on_gone);
 	uv_poll_start(&s->mhd_poll, UV_READABLE, on_mhd_ready);
 	return 0;
@@ -333,23 +333,23 @@ static void server_settle(struct http_server *s)
 	close_handle(s, (uv_handle_t *)&s->mhd_poll); /* before the library closes its descriptor */
 	MHD_stop_daemon(s->mhd);
 	close_handle(s, (uv_handle_t *)&s->gone_poll);
-	close_handle(s, (uv_handle_t *)&s->mhd_timer);
+	timer_close(&s->mhd_timer);
 	close_handle(s, (uv_handle_t *)&s->mhd_soon);
-	close_handle(s, (uv_handle_t *)&s->sweep);
-	close_handle(s, (uv_handle_t *)&s->grace);
+	timer_close(&s->sweep);
+	timer_close(&s->grace);
 	if (!s->tls)
 		return;
 	close_handle(s, (uv_handle_t *)&s->tls->poll);
-	close_handle(s, (uv_handle_t *)&s->tls->sweep);
-	close_handle(s, (uv_handle_t *)&s->tls->resume);
+	timer_close(&s->tls->sweep);
+	timer_close(&s->tls->resume);
 }
 
-static void on_tls_grace_over(uv_timer_t *timer)
+static void on_tls_grace_over(struct timer *timer)
 {
 	http_tls_stop(container_of(timer, struct http_server, grace)->tls, true);
 }
 
-static void on_grace_over(uv_timer_t *timer)
+static void on_grace_over(struct timer *timer)
 {
 	struct http_server *s = container_of(timer, struct http_server, grace);
 
@@ -357,7 +357,7 @@ static void on_grace_over(uv_timer_t *timer)
 		http_conn_cut(c);
 	http_hijack_stop_all(s, true);
 	if (s->tls)
-		uv_timer_start(&s->grace, on_tls_grace_over, TLS_FLUSH_MS, 0);
+		timer_start(&s->grace, on_tls_grace_over, TLS_FLUSH_MS);
 	http_server_kick(s);
 }
 
@@ -379,6 +379,6 @@ void http_server_close(struct http_server *s, unsigned grace_ms, void (*closed)(
 	http_hijack_stop_all(s, false);
 	if (s->tls)
 		http_tls_stop(s->tls, false);
-	uv_timer_start(&s->grace, on_grace_over, grace_ms, 0);
+	timer_start(&s->grace, on_grace_over, grace_ms);
 	http_server_kick(s);
 }

@@ -179,7 +179,7 @@ static uint64_t client_delay_ms(const struct http_tunnel *t, uint64_t now_ms)
 	return t->held ? ms - MIN_OF(ms, (uint64_t)VERDICT_MS) : ms;
 }
 
-static void on_resume(uv_timer_t *timer)
+static void on_resume(struct timer *timer)
 {
 	struct http_tls *tls = container_of(timer, struct http_tls, resume);
 
@@ -235,7 +235,7 @@ bool http_tls_may_accept(struct http_tls *tls, int listener)
 	}
 	tls->paused = true;
 	http_server_accepting(tls->server, tls->server->accepting);
-	(void)uv_timer_start(&tls->resume, on_resume, RESUME_MS, 0);
+	timer_start(&tls->resume, on_resume, RESUME_MS);
 	return false;
 }
 
@@ -294,7 +294,7 @@ static bool tunnel_is_overdue(const struct http_tunnel *t, uint64_t now_ms)
 				       MIN_OF(opts->header_ms, (unsigned)LIMIT_TLS_PROBATION_MS);
 }
 
-static void on_sweep(uv_timer_t *timer)
+static void on_sweep(struct timer *timer)
 {
 	struct http_tls *tls = container_of(timer, struct http_tls, sweep);
 	uint64_t now_ms = http_now_ms();
@@ -312,13 +312,13 @@ static void on_sweep(uv_timer_t *timer)
 			http_tunnel_close(t);
 	http_handshake_failures_flush(tls);
 	if (!http_tls_is_busy(tls) && tls->failures <= LIMIT_TLS_FAILURES_LOGGED)
-		(void)uv_timer_stop(timer);
+		timer_stop(timer);
 }
 
 void http_tls_sweep(struct http_tls *tls)
 {
-	if (!uv_is_active((uv_handle_t *)&tls->sweep))
-		(void)uv_timer_start(&tls->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
+	if (!timer_is_active(&tls->sweep))
+		timer_repeat(&tls->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
 }
 
 /* ---- The server ---- */
@@ -360,10 +360,10 @@ int http_server_use_tls(struct http_server *s, struct err *e)
 		http_tls_free(tls);
 		return err_code(e, rc, "cannot set up TLS");
 	}
-	(void)uv_timer_init(s->loop, &tls->sweep);
-	(void)uv_timer_init(s->loop, &tls->resume);
+	timer_init(&tls->sweep, s->loop, NULL);
+	timer_init(&tls->resume, s->loop, NULL);
 	(void)uv_poll_start(&tls->poll, UV_READABLE, on_ready);
-	s->handles += 3;
+	s->handles++;
 	s->tls = tls;
 	return 0;
 }

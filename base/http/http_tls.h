@@ -12,6 +12,7 @@
 #include "base/crypt/tls_server.h"
 #include "base/http/http_impl.h"
 #include "base/limits/http_tls.h"
+#include "base/timer.h"
 
 #define TUNNEL_BLOCK (64u << 10)  /* bytes that are read at once */
 #define TUNNEL_RECORD (16u << 10) /* bytes of plaintext in a TLS record, at most */
@@ -67,7 +68,7 @@ struct http_tls {
 	struct tls_server *identity; /* NULL: handshakes fail */
 	int epoll_fd;
 	uv_poll_t poll;
-	uv_timer_t sweep, resume;
+	struct timer sweep, resume;
 	struct http_tunnel *probation, *admitted, *queue;
 	unsigned probation_count, admitted_count, jobs;
 	unsigned evictions;  /* recent ones from probation, less the admissions since */

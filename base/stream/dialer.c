@@ -11,7 +11,7 @@
 
 static void dialer_dial(struct dialer *d);
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(struct timer *timer)
 {
 	dialer_dial(timer->data);
 }
@@ -21,7 +21,7 @@ static void dialer_wait(struct dialer *d, const struct err *why, bool was_open)
 	uint32_t wait_ms = d->kicked ? 0 : backoff_next_ms(&d->backoff, random_u64());
 
 	d->kicked = false;
-	(void)uv_timer_start(&d->timer, on_timer, wait_ms, 0);
+	timer_start(&d->timer, on_timer, wait_ms);
 	if (d->ops->lost)
 		d->ops->lost(why, was_open, wait_ms, d->data);
 }
@@ -97,9 +97,8 @@ static void dialer_dial(struct dialer *d)
 void dialer_start(struct dialer *d, struct stream_hub *h, const struct dialer_ops *ops, void *data)
 {
 	*d = (struct dialer){.hub = h, .ops = ops, .data = data, .backoff = BACKOFF_INIT};
-	(void)uv_timer_init(stream_hub_loop(h), &d->timer);
-	d->timer.data = d;
-	(void)uv_timer_start(&d->timer, on_timer, 0, 0);
+	timer_init(&d->timer, stream_hub_loop(h), d);
+	timer_start(&d->timer, on_timer, 0);
 }
 
 void dialer_set_backoff(struct dialer *d, uint32_t min_ms, uint32_t max_ms)
@@ -121,12 +120,12 @@ void dialer_kick(struct dialer *d)
 	if (d->stream) /* still connecting, perhaps to a stale address */
 		stream_abort(d->stream);
 	else
-		(void)uv_timer_start(&d->timer, on_timer, 0, 0);
+		timer_start(&d->timer, on_timer, 0);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
+static void on_timer_closed(struct timer *timer)
 {
-	struct dialer *d = handle->data;
+	struct dialer *d = timer->data;
 
 	d->timer_closed = true;
 	dialer_settle(d);
@@ -140,5 +139,5 @@ void dialer_close(struct dialer *d, void (*cb)(struct dialer *d, void *data))
 	d->closed = cb;
 	if (d->stream)
 		stream_close(d->stream, 0, NULL);
-	uv_close((uv_handle_t *)&d->timer, on_timer_closed);
+	timer_close_then(&d->timer, on_timer_closed);
 }

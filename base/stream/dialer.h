@@ -12,6 +12,7 @@
 
 #include "base/stream/backoff.h"
 #include "base/stream/stream.h"
+#include "base/timer.h"
 
 struct dialer_ops {
 	/*
@@ -34,7 +35,7 @@ struct dialer {
 	const struct dialer_ops *ops;
 	void *data;
 	struct stream *stream; /* connecting or open */
-	uv_timer_t timer;
+	struct timer timer;
 	struct backoff backoff;
 	uint64_t opened_ms; /* loop time */
 	bool is_open, kicked, closing, timer_closed;

@@ -115,7 +115,7 @@ static bool stream_slow(const struct stream *s, uint64_t now)
 	       s->input != INPUT_IN_POOL && now - s->idle_since_ms >= LIMIT_HANDSHAKE_SLOW_MS;
 }
 
-static void hub_tick(uv_timer_t *timer)
+static void hub_tick(struct timer *timer)
 {
 	struct stream_hub *h = timer->data;
 	bool waiting = listeners_waiting(h);
@@ -139,7 +139,7 @@ void stream_set_deadline(struct stream *s, uint32_t after_ms)
 	if (s->timed_prev)
 		return;
 	if (!h->timed)
-		(void)uv_timer_start(&h->tick, hub_tick, TICK_MS, TICK_MS);
+		timer_repeat(&h->tick, hub_tick, TICK_MS, TICK_MS);
 	DL_APPEND2(h->timed, s, timed_prev, timed_next);
 }
 
@@ -150,24 +150,24 @@ void stream_clear_deadline(struct stream *s)
 	DL_DELETE2(s->hub->timed, s, timed_prev, timed_next);
 	s->timed_prev = NULL;
 	if (!s->hub->timed)
-		(void)uv_timer_stop(&s->hub->tick);
+		timer_stop(&s->hub->tick);
 }
 
-static void hub_expire(uv_timer_t *timer);
+static void hub_expire(struct timer *timer);
 
 static void hub_expiry_arm(struct stream_hub *h)
 {
 	int64_t wait_ms = (h->expiry_ns - hub_wall_ns(h)) / NS_PER_MS + 1;
 
 	if (h->expiry_ns == INT64_MAX) {
-		(void)uv_timer_stop(&h->expiry);
+		timer_stop(&h->expiry);
 		return;
 	}
 	wait_ms = MAX_OF(MIN_OF(wait_ms, (int64_t)EXPIRY_CHECK_MS), (int64_t)1);
-	(void)uv_timer_start(&h->expiry, hub_expire, (uint64_t)wait_ms, 0);
+	timer_start(&h->expiry, hub_expire, (uint64_t)wait_ms);
 }
 
-static void hub_expire(uv_timer_t *timer)
+static void hub_expire(struct timer *timer)
 {
 	struct stream_hub *h = timer->data;
 	int64_t now = hub_wall_ns(h);
@@ -245,8 +245,8 @@ void hub_check_closed(struct stream_hub *h)
 	if (!h->closing || h->streams || h->listeners || uv_is_closing((uv_handle_t *)&h->idle))
 		return;
 	uv_close((uv_handle_t *)&h->idle, on_hub_handle_closed);
-	uv_close((uv_handle_t *)&h->tick, on_hub_handle_closed);
-	uv_close((uv_handle_t *)&h->expiry, on_hub_handle_closed);
+	timer_close(&h->tick);
+	timer_close(&h->expiry);
 }
 
 static void stream_free(struct stream *s)
@@ -285,12 +285,6 @@ void stream_settle(struct stream *s)
 	hub_check_closed(h);
 }
 
-static void hub_handle_init(struct stream_hub *h, uv_handle_t *handle)
-{
-	handle->data = h;
-	h->handles++;
-}
-
 struct stream_hub *stream_hub_new(uv_loop_t *loop, const struct stream_hub_conf *conf)
 {
 	struct stream_hub *h = xcalloc(1, sizeof *h);
@@ -305,11 +299,10 @@ struct stream_hub *stream_hub_new(uv_loop_t *loop, const struct stream_hub_conf 
 	h->in = xmalloc_sparse(STREAM_IN_SIZE);
 	h->plain = xmalloc_sparse(STREAM_PLAIN_SIZE);
 	(void)uv_idle_init(loop, &h->idle);
-	(void)uv_timer_init(loop, &h->tick);
-	(void)uv_timer_init(loop, &h->expiry);
-	hub_handle_init(h, (uv_handle_t *)&h->idle);
-	hub_handle_init(h, (uv_handle_t *)&h->tick);
-	hub_handle_init(h, (uv_handle_t *)&h->expiry);
+	timer_init(&h->tick, loop, h);
+	timer_init(&h->expiry, loop, h);
+	h->idle.data = h;
+	h->handles++;
 	return h;
 }
 

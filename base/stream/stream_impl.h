@@ -11,6 +11,7 @@
 #include "base/stream/stream.h"
 #include "base/stream/stream_hello.h"
 #include "base/crypt/tls_session.h"
+#include "base/timer.h"
 
 /* The tables at the top of stream.c have the legal transitions of the state and the output. */
 enum stream_state {
@@ -105,8 +106,8 @@ struct stream_hub {
 	size_t accepted, open, handshakes, slots, joins;
 	uv_idle_t idle;          /* runs while any stream is dirty */
 	uint64_t flush_began_ms; /* the loop's time when the running flush began, or 0 */
-	uv_timer_t tick;         /* runs while `timed` holds streams */
-	uv_timer_t expiry;       /* fires at the next certificate expiry */
+	struct timer tick;       /* runs while `timed` holds streams */
+	struct timer expiry;     /* fires at the next certificate expiry */
 	int64_t expiry_ns;       /* wall time of that expiry, or INT64_MAX */
 	struct buf out;          /* scratch buffer for outgoing ciphertext */
 	uint8_t *in;             /* scratch buffer for incoming ciphertext */

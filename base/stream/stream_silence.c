@@ -9,6 +9,7 @@
 #include <netinet/tcp.h>
 
 #include "base/mem.h"
+#include "base/timer.h"
 
 static bool tcp_info_read(const uv_tcp_t *tcp, struct tcp_info *ret)
 {
@@ -35,28 +36,24 @@ uint64_t stream_idle_ms(const struct stream *s)
 
 struct stream_probe {
 	uv_tcp_t tcp;
-	uv_timer_t timer;
+	struct timer timer;
 	uv_connect_t connect;
-	unsigned handles;
 	stream_probe_cb done; /* NULL once it has been called or cancelled */
 	void *data;
 };
 
 static void on_handle_closed(uv_handle_t *handle)
 {
-	struct stream_probe *p = handle->data;
-
-	if (--p->handles == 0)
-		free(p);
+	free(handle->data);
 }
 
 static void probe_end(struct stream_probe *p, enum stream_presence found)
 {
 	stream_probe_cb done = TAKE_PTR(p->done);
 
-	if (uv_is_closing((uv_handle_t *)&p->timer))
+	if (timer_is_closed(&p->timer))
 		return;
-	uv_close((uv_handle_t *)&p->timer, on_handle_closed);
+	timer_close(&p->timer);
 	/* Close with a reset, so that the other side keeps no state. */
 	if (uv_tcp_close_reset(&p->tcp, on_handle_closed) < 0)
 		uv_close((uv_handle_t *)&p->tcp, on_handle_closed);
@@ -77,7 +74,7 @@ static void on_connected(uv_connect_t *connect, int status)
 }
 
 /* After a long iteration, timers fire before the loop learns of a response that came in time. */
-static void on_timeout(uv_timer_t *timer)
+static void on_timeout(struct timer *timer)
 {
 	struct stream_probe *p = timer->data;
 	struct tcp_info info = {0};
@@ -96,11 +93,10 @@ struct stream_probe *stream_probe(struct stream_hub *h, const char *address, uin
 		return NULL;
 	p = xcalloc(1, sizeof *p);
 	(void)uv_tcp_init(h->loop, &p->tcp);
-	(void)uv_timer_init(h->loop, &p->timer);
-	p->tcp.data = p->timer.data = p->connect.data = p;
-	p->handles = 2;
+	timer_init(&p->timer, h->loop, p);
+	p->tcp.data = p->connect.data = p;
 	uv_update_time(h->loop); /* a long iteration must not shorten the timeout */
-	(void)uv_timer_start(&p->timer, on_timeout, timeout_ms, 0);
+	timer_start(&p->timer, on_timeout, timeout_ms);
 	if (uv_tcp_connect(&p->connect, &p->tcp, (struct sockaddr *)&a, on_connected) < 0) {
 		probe_end(p, STREAM_UNASKED);
 		return NULL;

@@ -8,16 +8,16 @@
  */
 #include <string.h>
 
+#include "base/timer.h"
 #include "net/dns/dns_private.h"
 
 struct dns_client {
 	LIST_ENTRY(dns_client) link;
 	struct dns_sandbox *sandbox;
 	uv_tcp_t tcp;
-	uv_timer_t idle;
-	unsigned handles; /* libuv handles that are still open */
-	bool waiting;     /* a query is being resolved or its response written */
-	bool answered;    /* it has had a response, and has sent nothing since */
+	struct timer idle;
+	bool waiting;  /* a query is being resolved or its response written */
+	bool answered; /* it has had a response, and has sent nothing since */
 	bool closing;
 	struct buf in;
 	uint8_t *out;
@@ -32,12 +32,10 @@ static void on_closed(uv_handle_t *h)
 	struct dns_client *c = h->data;
 	struct dns_sandbox *d = c->sandbox;
 
-	if (--c->handles == 0) {
-		buf_done(&c->in);
-		free(c->out);
-		free(c);
-		accept_pending(d);
-	}
+	buf_done(&c->in);
+	free(c->out);
+	free(c);
+	accept_pending(d);
 	dns_sandbox_unref(d);
 }
 
@@ -51,10 +49,10 @@ void dns_client_close(struct dns_client *c)
 	c->sandbox->server->client_count--;
 	dns_forward_cancel(c->sandbox, c);
 	uv_close((uv_handle_t *)&c->tcp, on_closed);
-	uv_close((uv_handle_t *)&c->idle, on_closed);
+	timer_close(&c->idle);
 }
 
-static void on_idle(uv_timer_t *t)
+static void on_idle(struct timer *t)
 {
 	dns_client_close(t->data);
 }
@@ -63,8 +61,7 @@ static void idle_timer_start(struct dns_client *c)
 {
 	bool slot_needed = c->answered && c->sandbox->accept_pending;
 
-	(void)uv_timer_start(&c->idle, on_idle,
-			     slot_needed ? LIMIT_DNS_BUSY_IDLE_MS : c->sandbox->idle_ms, 0);
+	timer_start(&c->idle, on_idle, slot_needed ? LIMIT_DNS_BUSY_IDLE_MS : c->sandbox->idle_ms);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
@@ -138,7 +135,7 @@ static void step(struct dns_client *c)
 		return;
 	}
 	(void)uv_read_stop((uv_stream_t *)&c->tcp);
-	(void)uv_timer_stop(&c->idle);
+	timer_stop(&c->idle);
 	message = xmemdup(p + 2, n);
 	buf_shift(&c->in, 2 + n);
 	c->waiting = true;
@@ -167,11 +164,10 @@ static void accept_pending(struct dns_sandbox *d)
 	/* Room for one query plus whatever arrived in the same read. */
 	buf_init(&c->in, 2 * (2 + LIMIT_DNS_QUERY));
 	(void)uv_tcp_init(d->server->loop, &c->tcp);
-	(void)uv_timer_init(d->server->loop, &c->idle);
-	c->tcp.data = c->idle.data = c;
-	c->handles = 2;
-	d->handles += 2;
-	d->server->handles += 2;
+	timer_init(&c->idle, d->server->loop, c);
+	c->tcp.data = c;
+	d->handles++;
+	d->server->handles++;
 	LIST_INSERT_HEAD(&d->clients, c, link);
 	d->client_count++;
 	d->server->client_count++;
@@ -194,6 +190,6 @@ void dns_client_accept(uv_stream_t *listener, int status)
 	if (!d->accept_pending)
 		return;
 	for (struct dns_client *c = LIST_FIRST(&d->clients); c != NULL; c = LIST_NEXT(c, link))
-		if (c->answered && uv_timer_get_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
+		if (c->answered && timer_due_in(&c->idle) > LIMIT_DNS_BUSY_IDLE_MS)
 			idle_timer_start(c);
 }

@@ -14,6 +14,7 @@
 #include <sys/ioctl.h>
 
 #include "base/id.h"
+#include "base/timer.h"
 #include "net/dns/dns_private.h"
 #include "net/kernel/netns.h"
 
@@ -45,8 +46,7 @@ struct attempt {
 		uv_udp_t udp;
 		uv_tcp_t tcp;
 	} u;
-	uv_timer_t timer;
-	unsigned handles;
+	struct timer timer;
 	bool tcp;
 	size_t upstream;    /* its index */
 	uint64_t responses; /* that server's count when the attempt began */
@@ -57,18 +57,16 @@ struct attempt {
 };
 
 static void request_next(struct dns_forward *f);
-static void on_timeout(uv_timer_t *timer);
+static void on_timeout(struct timer *timer);
 
 static void on_closed(uv_handle_t *h)
 {
 	struct attempt *t = h->data;
 	struct dns_server *s = t->server;
 
-	if (--t->handles == 0) {
-		buf_done(&t->in);
-		free(t->out);
-		free(t);
-	}
+	buf_done(&t->in);
+	free(t->out);
+	free(t);
 	dns_handle_closed(s);
 }
 
@@ -81,7 +79,7 @@ static void attempt_end(struct dns_forward *f)
 	f->attempt = NULL;
 	t->forward = NULL;
 	uv_close(&t->u.handle, on_closed);
-	uv_close((uv_handle_t *)&t->timer, on_closed);
+	timer_close(&t->timer);
 }
 
 static void forward_unlink(struct dns_forward *f)
@@ -195,8 +193,8 @@ static void timeouts_shorten(const struct attempt *t)
 
 	for (; f != NULL; f = TAILQ_NEXT(f, link))
 		if (f->attempt->upstream == t->upstream &&
-		    uv_timer_get_due_in(&f->attempt->timer) > short_ms)
-			(void)uv_timer_start(&f->attempt->timer, on_timeout, short_ms, 0);
+		    timer_due_in(&f->attempt->timer) > short_ms)
+			timer_start(&f->attempt->timer, on_timeout, short_ms);
 }
 
 /* Ends an attempt that got no response, and goes on with the next upstream. */
@@ -304,7 +302,7 @@ static void on_connected(uv_connect_t *c, int status)
 		attempt_failed(t);
 }
 
-static void on_timeout(uv_timer_t *timer)
+static void on_timeout(struct timer *timer)
 {
 	struct attempt *t = timer->data;
 
@@ -376,10 +374,9 @@ static struct attempt *attempt_new(struct dns_forward *f, size_t upstream)
 		(void)uv_tcp_init(s->loop, &t->u.tcp);
 	else
 		(void)uv_udp_init(s->loop, &t->u.udp);
-	(void)uv_timer_init(s->loop, &t->timer);
-	t->u.handle.data = t->timer.data = t;
-	t->handles = 2;
-	s->handles += 2;
+	timer_init(&t->timer, s->loop, t);
+	t->u.handle.data = t;
+	s->handles++;
 	return t;
 }
 
@@ -419,8 +416,7 @@ static void request_next(struct dns_forward *f)
 		random_bytes(&id, sizeof(id));
 		put_id(f->query, id);
 		f->attempt = attempt_new(f, upstream);
-		(void)uv_timer_start(&f->attempt->timer, on_timeout,
-				     attempt_timeout_ms(f, upstream), 0);
+		timer_start(&f->attempt->timer, on_timeout, attempt_timeout_ms(f, upstream));
 		if (attempt_send(f->attempt, &d->upstreams[upstream]) >= 0)
 			return;
 	}

@@ -19,6 +19,7 @@
 #include "base/limits/commit.h"
 #include "base/str.h"
 #include "base/text/utf8.h"
+#include "base/timer.h"
 #include "builder/buildkit/options.h"
 #include "manager/manager_follow.h"
 #include "model/buildkit/attrs.h"
@@ -46,7 +47,7 @@ struct service_build {
 struct commit_builds {
 	struct commit_builds_config config;
 	struct cancel cancel;
-	uv_timer_t deadline;
+	struct timer deadline;
 	uv_async_t finished;
 	uv_sem_t answered;
 	uv_mutex_t lock;
@@ -317,20 +318,13 @@ static void builds_thread(void *arg, struct cancel *stopping)
 
 static void builds_closed(uv_handle_t *handle)
 {
-	struct commit_builds *all = container_of(handle, struct commit_builds, deadline);
+	struct commit_builds *all = container_of(handle, struct commit_builds, finished);
 
 	cancel_done(&all->cancel);
 	uv_sem_destroy(&all->answered);
 	uv_mutex_destroy(&all->lock);
 	buf_done(&all->details);
 	free(all);
-}
-
-static void finished_closed(uv_handle_t *handle)
-{
-	struct commit_builds *all = container_of(handle, struct commit_builds, finished);
-
-	uv_close((uv_handle_t *)&all->deadline, builds_closed);
 }
 
 static void builds_report(struct commit_builds *all)
@@ -341,7 +335,8 @@ static void builds_report(struct commit_builds *all)
 					 "elsewhere, and push them\n%s",
 					 all->config.limit_s, message);
 
-	uv_close((uv_handle_t *)&all->finished, finished_closed);
+	timer_close(&all->deadline);
+	uv_close((uv_handle_t *)&all->finished, builds_closed);
 	all->config.done(all->config.arg, all->expired ? -ETIME : all->e.code,
 			 all->expired ? late : message);
 }
@@ -392,7 +387,7 @@ static void builds_finished(uv_async_t *handle)
 		return;
 	}
 	all->asks = false;
-	(void)uv_timer_stop(&all->deadline);
+	timer_stop(&all->deadline);
 	all->waits = true;
 	if (all->cancelled) {
 		commit_builds_conclude(all, false);
@@ -403,7 +398,7 @@ static void builds_finished(uv_async_t *handle)
 	all->config.ready(all->config.arg);
 }
 
-static void builds_expired(uv_timer_t *timer)
+static void builds_expired(struct timer *timer)
 {
 	struct commit_builds *all = container_of(timer, struct commit_builds, deadline);
 
@@ -425,8 +420,8 @@ struct commit_builds *commit_builds_start(const struct commit_builds_config *con
 	if (uv_sem_init(&all->answered, 0) < 0 || uv_mutex_init(&all->lock) < 0 ||
 	    uv_async_init(config->loop, &all->finished, builds_finished) < 0)
 		abort(); /* the loop already has the descriptor that this needs */
-	(void)uv_timer_init(config->loop, &all->deadline);
-	(void)uv_timer_start(&all->deadline, builds_expired, (uint64_t)config->limit_s * 1000, 0);
+	timer_init(&all->deadline, config->loop, NULL);
+	timer_start(&all->deadline, builds_expired, (uint64_t)config->limit_s * 1000);
 	if (builder_spawn(config->builder, builds_thread, all, &all->e) < 0)
 		(void)uv_async_send(&all->finished);
 	return all;

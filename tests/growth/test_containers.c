@@ -269,7 +269,7 @@ static void no_status(void *arg, struct swarm_status *ret)
 static void rules_watch_stop(struct networks *nets)
 {
 	assert_int_equal(uv_poll_stop(&nets->rules.poll), 0);
-	assert_int_equal(uv_timer_stop(&nets->rules.pause), 0);
+	timer_stop(&nets->rules.pause);
 }
 
 static int setup(void **state)

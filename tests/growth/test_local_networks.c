@@ -142,9 +142,10 @@ static struct work check_networks(size_t n)
 
 static void checks_are_linear(void **state)
 {
-	uv_ref((uv_handle_t *)&engine->networks->reconciler.next); /* the loop must wait for it */
+	timer_set_background(&engine->networks->reconciler.next,
+			     false); /* the loop must wait for it */
 	assert_work_linear(check_networks(NETWORKS), check_networks(NETWORKS * WORK_GROWTH));
-	uv_unref((uv_handle_t *)&engine->networks->reconciler.next);
+	timer_set_background(&engine->networks->reconciler.next, true);
 }
 
 /* The tests must not count the drift checks that follow the engine's own changes. */
@@ -152,7 +153,7 @@ static void on_check(struct engine_network_live *net)
 {
 }
 
-static void on_never(uv_timer_t *timer)
+static void on_never(struct timer *timer)
 {
 }
 
@@ -171,13 +172,13 @@ static int setup(void **state)
 	hooks.check = on_check;
 	nets->hooks = &hooks;
 	(void)uv_poll_stop(&nets->reconciler.poll);
-	(void)uv_timer_stop(&nets->period);
+	timer_stop(&nets->period);
 	hostnet_check_cancel(hostnet_by_name(nets, "host"));
 	/*
 	 * While this timer is active, nothing schedules another check of the firewall. Under
 	 * Valgrind, our own changes look like another program's, so each would cause the next.
 	 */
-	(void)uv_timer_start(&nets->rules.pause, on_never, UINT32_MAX, 0);
+	timer_start(&nets->rules.pause, on_never, UINT32_MAX);
 	(void)uv_poll_stop(&nets->rules.poll);
 	assert_ok(rig_create(engine, &spec, &a), &a.err);
 	while (nets->busy)

@@ -137,6 +137,10 @@ static struct session_peers message_of(const struct agent *a)
 				      .version = a->version + 1};
 }
 
+static void never_fire(struct timer *timer)
+{
+}
+
 static void do_nothing(uv_timer_t *timer)
 {
 }
@@ -169,16 +173,16 @@ static void agent_apply(struct agent *a, struct session_peers *m, struct cost *r
 		*ret = (struct cost){work_end(), script_bytes, netlink_bytes};
 	assert_int_equal(engine_overlay_version(a->e, a->table), ++a->version);
 	assert_false(b->whole);
-	(void)uv_timer_stop(&nets->tick);
+	timer_stop(&nets->tick);
 	table_done(&session_peers_table, m);
 }
 
 /* Keeps the periodic work, which reads whole tables, from starting during a count. */
 static void timers_suspend(struct networks *nets)
 {
-	(void)uv_timer_start(&nets->save, do_nothing, UINT32_MAX, 0);
-	(void)uv_timer_start(&nets->rules.pause, do_nothing, UINT32_MAX, 0);
-	(void)uv_timer_stop(&nets->period);
+	timer_start(&nets->save, never_fire, UINT32_MAX);
+	timer_start(&nets->rules.pause, never_fire, UINT32_MAX);
+	timer_stop(&nets->period);
 	nets->reconciler.checking = true;
 }
 

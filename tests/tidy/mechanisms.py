@@ -17,6 +17,7 @@ MECHANISMS = [
     (r"\bnet_dial_socket\b", ("net/kernel/dial", "agent/engine/container_get"), "agent/engine/container_get.h"),
     (r"\bpoll\(NULL\b|\b(?:u|nano)?sleep\(", ("cli/wait", "cli/service/port_forward", *(set(FLOORS) - {"cli"})),
      "cli/wait.h"),
+    (r"\buv_timer_\w+", ("base/timer.c",), "struct timer in base/timer.h"),
 ]
 
 

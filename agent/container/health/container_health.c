@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/limits/engine.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "model/host/health.h"
 
 /* Waking up costs more than an HTTP probe, so those with long intervals start at common ticks. */
@@ -28,7 +29,7 @@ struct monitor {
 	struct healthcheck timing; /* a shallow copy */
 	struct health *health;     /* the container's health or readiness */
 	/* The interval until the next probe, or the timeout of the current one. */
-	uv_timer_t timer;
+	struct timer timer;
 	const struct probe_ops *ops;
 	struct probe probe;
 	bool timed_out;
@@ -39,7 +40,7 @@ struct monitor {
 	uint64_t failures, reported; /* in a row; and their number when health->failure was set */
 };
 
-static void probe_begin(uv_timer_t *t);
+static void probe_begin(struct timer *t);
 
 static uint64_t whole_ms(int64_t ns)
 {
@@ -58,7 +59,7 @@ static void wait_next(struct monitor *m, bool spread)
 		ms -= ms / SPREAD_STEPS * (uint64_t)(c->pid % SPREAD_STEPS);
 	else if (m->ops == &probe_socket_ops && ms >= TICK_FROM_MS)
 		ms -= (uv_now(m->timer.loop) + ms) % TICK_MS;
-	(void)uv_timer_start(&m->timer, probe_begin, ms, 0);
+	timer_start(&m->timer, probe_begin, ms);
 }
 
 /* ---- Results ---- */
@@ -149,14 +150,14 @@ static void probe_on_done(struct probe *p, int exit_code)
 		wait_next(m, false);
 }
 
-static void probe_on_timeout(uv_timer_t *t)
+static void probe_on_timeout(struct timer *t)
 {
 	struct monitor *m = t->data;
 	uint64_t extra_ms = m->live->frozen_ms - m->extended_ms;
 
 	m->extended_ms = m->live->frozen_ms;
 	if (extra_ms || m->live->frozen_at_ms) {
-		(void)uv_timer_start(t, probe_on_timeout, MAX_OF(extra_ms, (uint64_t)HELD_MS), 0);
+		timer_start(t, probe_on_timeout, MAX_OF(extra_ms, (uint64_t)HELD_MS));
 		return;
 	}
 	m->timed_out = true;
@@ -168,16 +169,15 @@ static void probe_on_started(struct probe *p)
 	struct monitor *m = container_of(p, struct monitor, probe);
 
 	uv_update_time(m->timer.loop);
-	(void)uv_timer_start(&m->timer, probe_on_timeout, whole_ms(healthcheck_timeout(&m->timing)),
-			     0);
+	timer_start(&m->timer, probe_on_timeout, whole_ms(healthcheck_timeout(&m->timing)));
 }
 
-static void probe_begin(uv_timer_t *t)
+static void probe_begin(struct timer *t)
 {
 	struct monitor *m = t->data;
 
 	if (container_is_held(m->live)) {
-		(void)uv_timer_start(t, probe_begin, HELD_MS, 0);
+		timer_start(t, probe_begin, HELD_MS);
 		return;
 	}
 	m->frozen_ms = m->extended_ms = m->live->frozen_ms;
@@ -226,8 +226,7 @@ static struct monitor *monitor_start(struct container_live *l, enum probe_purpos
 	m->ops = target.kind == PROBE_COMMAND ? &probe_exec_ops : &probe_socket_ops;
 	m->probe = (struct probe){
 		.live = l, .target = target, .started = probe_on_started, .done = probe_on_done};
-	(void)uv_timer_init(l->engine->config.loop, &m->timer);
-	m->timer.data = m;
+	timer_init(&m->timer, l->engine->config.loop, m);
 	wait_next(m, !new_run);
 	return m;
 }
@@ -242,9 +241,9 @@ void health_start(struct container_live *l, bool new_run)
 	l->ready_monitor = monitor_start(l, PROBE_READINESS, &c->readiness, new_run);
 }
 
-static void health_on_closed(uv_handle_t *h)
+static void health_on_closed(struct timer *timer)
 {
-	struct monitor *m = h->data;
+	struct monitor *m = timer->data;
 	struct engine *engine = m->engine;
 
 	probe_target_done(&m->probe.target);
@@ -261,7 +260,7 @@ static void monitor_stop(struct monitor *m)
 	if (m->probe.state)
 		m->ops->cancel(&m->probe);
 	engine_hold(m->engine);
-	uv_close((uv_handle_t *)&m->timer, health_on_closed);
+	timer_close_then(&m->timer, health_on_closed);
 }
 
 void health_stop(struct container_live *l)

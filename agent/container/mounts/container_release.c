@@ -15,6 +15,7 @@
 #include "base/limits/copy.h"
 #include "base/limits/volume.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "model/value/volume_driver.h"
 
 #define POLL_MS 100 /* interval of the checks for what has no callback */
@@ -23,7 +24,7 @@ struct release {
 	struct engine *engine;
 	struct container_live *live; /* NULL once the wait is over */
 	char *run_dir;
-	uv_timer_t timer;
+	struct timer timer;
 	uint64_t begin_ms;
 	bool begun;
 	struct unmount *unmounts; /* in progress */
@@ -177,9 +178,9 @@ static void release_begin(struct release *r)
 
 /* ---- Waiting ---- */
 
-static void release_timer_closed(uv_handle_t *h)
+static void release_timer_closed(struct timer *timer)
 {
-	release_unref(h->data);
+	release_unref(timer->data);
 }
 
 /* Ends the wait. `volume` is one that is not released, or NULL. */
@@ -196,7 +197,7 @@ static void release_end(struct release *r, const char *volume)
 		log_warn("container %s: %s", l->c->name, l->c->unreleased);
 	}
 	container_volumes_emit(l, false);
-	uv_close((uv_handle_t *)&r->timer, release_timer_closed);
+	timer_close_then(&r->timer, release_timer_closed);
 	r->done(r->arg, !volume);
 }
 
@@ -241,7 +242,7 @@ static void release_check(struct release *r)
 		release_end(r, volume);
 }
 
-static void release_on_timer(uv_timer_t *t)
+static void release_on_timer(struct timer *t)
 {
 	release_check(t->data);
 }
@@ -266,9 +267,8 @@ void container_volumes_release(struct container_live *l, void (*done)(void *arg,
 			      .done = done,
 			      .arg = arg};
 	engine_hold(l->engine);
-	(void)uv_timer_init(l->engine->config.loop, &r->timer);
-	r->timer.data = r;
-	(void)uv_timer_start(&r->timer, release_on_timer, POLL_MS, POLL_MS);
+	timer_init(&r->timer, l->engine->config.loop, r);
+	timer_repeat(&r->timer, release_on_timer, POLL_MS, POLL_MS);
 	/* After an exit, release_check() first waits for the users of the view. */
 	if (!l->view || l->c->phase != PHASE_RELEASING)
 		release_begin(r);

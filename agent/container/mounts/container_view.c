@@ -123,7 +123,7 @@ void container_view_set_deadline(struct container_view *v)
 }
 
 /* A copy that waits for a dead mount cannot notice that it must stop. */
-static void view_on_stuck(uv_timer_t *t)
+static void view_on_stuck(struct timer *t)
 {
 	struct container_live *l = t->data;
 	struct container_view *v = l->view;

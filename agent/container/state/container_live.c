@@ -62,36 +62,23 @@ void live_hide(struct container_live *l)
 	container_phase_apply(l->c, PHASE_ON_DELETED);
 }
 
-static void live_on_timer_closed(uv_handle_t *h)
-{
-	engine_release(h->data);
-	free(h);
-}
-
 void live_timer_close(struct container_live *l)
 {
-	if (!l->timer)
-		return;
-	engine_hold(l->engine);
-	l->timer->data = l->engine;
-	uv_close((uv_handle_t *)TAKE_PTR(l->timer), live_on_timer_closed);
+	timer_close(&l->timer);
+	l->timer = (struct timer){0};
 }
 
-void live_timer_start(struct container_live *l, uv_timer_cb cb, uint64_t ms)
+void live_timer_start(struct container_live *l, timer_fn cb, uint64_t ms)
 {
-	if (!l->timer) {
-		l->timer = xcalloc(1, sizeof *l->timer);
-		(void)uv_timer_init(l->engine->config.loop, l->timer);
-		l->timer->data = l;
-	}
+	if (!l->timer.loop)
+		timer_init(&l->timer, l->engine->config.loop, l);
 	uv_update_time(l->engine->config.loop);
-	(void)uv_timer_start(l->timer, cb, ms, 0);
+	timer_start(&l->timer, cb, ms);
 }
 
 void live_timer_stop(struct container_live *l)
 {
-	if (l->timer)
-		(void)uv_timer_stop(l->timer);
+	timer_stop(&l->timer);
 }
 
 void live_free(struct container_live *l)

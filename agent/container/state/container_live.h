@@ -14,6 +14,7 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_logs.h"
 #include "base/db/db.h"
+#include "base/timer.h"
 
 struct container_live;
 struct container_view;
@@ -91,7 +92,7 @@ struct container_live {
 	uint64_t frozen_at_ms; /* when its shim was asked to freeze it; 0 once it is thawed */
 	uint64_t frozen_ms;    /* the total of such freezes that have ended */
 
-	uv_timer_t *timer; /* the restart delay, or a timeout of the running operation; or NULL */
+	struct timer timer; /* the restart delay, or a timeout of the running operation */
 	int64_t restart_delay_ms;
 	int start_error; /* -errno of the last start; 0 if that has succeeded */
 
@@ -129,7 +130,7 @@ void live_hide(struct container_live *l);
 /* Returns the cgroup that the container runs in, or would run in. The caller frees it. */
 char *container_group(const struct container_live *l);
 /* Starts the container's single timer, replacing any earlier timeout. */
-void live_timer_start(struct container_live *l, uv_timer_cb cb, uint64_t ms);
+void live_timer_start(struct container_live *l, timer_fn cb, uint64_t ms);
 void live_timer_stop(struct container_live *l);
 void live_timer_close(struct container_live *l);
 

@@ -5,6 +5,7 @@
  */
 #include "agent/container/usage/container_usage.h"
 #include "agent/engine/engine_usage.h"
+#include "base/timer.h"
 
 /* Delay before the counter is read again, doubled each time. cgroup v1 updates it late. */
 #define RECHECK_MS 5
@@ -12,7 +13,7 @@
 
 struct oom_watch {
 	uv_poll_t poll;
-	uv_timer_t timer;
+	struct timer timer;
 	struct engine *engine;
 	struct container_live *live; /* NULL once the container has exited */
 	struct cgroup_oom group;
@@ -33,7 +34,7 @@ void container_oom_report(struct container_live *l)
 
 static void oom_check(struct oom_watch *w);
 
-static void oom_on_timer(uv_timer_t *timer)
+static void oom_on_timer(struct timer *timer)
 {
 	oom_check(timer->data);
 }
@@ -47,7 +48,7 @@ static void oom_check(struct oom_watch *w)
 		w->rechecks = 0;
 		container_oom_report(w->live);
 	} else if (w->rechecks < RECHECKS) {
-		(void)uv_timer_start(&w->timer, oom_on_timer, RECHECK_MS << w->rechecks++, 0);
+		timer_start(&w->timer, oom_on_timer, RECHECK_MS << w->rechecks++);
 	}
 }
 
@@ -69,8 +70,6 @@ static void oom_on_closed(uv_handle_t *h)
 	struct oom_watch *w = h->data;
 	struct engine *engine = w->engine;
 
-	if (--w->handles)
-		return;
 	cgroup_oom_close(&w->group);
 	free(w);
 	engine_release(engine);
@@ -88,9 +87,8 @@ void container_oom_begin(struct container_live *l, struct cgroup_oom *group)
 		free(w);
 		return;
 	}
-	(void)uv_timer_init(w->engine->config.loop, &w->timer);
-	w->poll.data = w->timer.data = w;
-	w->handles = 2;
+	timer_init(&w->timer, w->engine->config.loop, w);
+	w->poll.data = w;
 	w->live = l;
 	w->group = *group;
 	*group = CGROUP_OOM_INIT;
@@ -111,5 +109,5 @@ void container_oom_end(struct container_live *l)
 		return;
 	w->live = NULL;
 	uv_close((uv_handle_t *)&w->poll, oom_on_closed);
-	uv_close((uv_handle_t *)&w->timer, oom_on_closed);
+	timer_close(&w->timer);
 }

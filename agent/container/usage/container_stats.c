@@ -13,6 +13,7 @@
 #include "agent/engine/engine_stats.h"
 #include "base/clock.h"
 #include "base/limits/stats.h"
+#include "base/timer.h"
 #include "runtime/container/cgroup/cgroup.h"
 
 #define INTERVAL_MS 1000
@@ -31,7 +32,7 @@ struct sampler {
 	struct container_live *live; /* NULL once the sampler has stopped */
 	struct engine_stats *clients, *walk_next;
 	size_t n_clients;
-	uv_timer_t timer;
+	struct timer timer;
 	bool busy, closed;
 	/* The job owns these while `busy` is set. */
 	char *group;
@@ -91,9 +92,9 @@ static void sampler_free(struct sampler *s)
 	engine_release(engine);
 }
 
-static void stats_on_closed(uv_handle_t *h)
+static void stats_on_closed(struct timer *timer)
 {
-	struct sampler *s = h->data;
+	struct sampler *s = timer->data;
 
 	s->closed = true;
 	sampler_free(s);
@@ -105,7 +106,7 @@ static void sampler_stop(struct sampler *s)
 		return;
 	s->live->sampler = NULL;
 	s->live = NULL;
-	uv_close((uv_handle_t *)&s->timer, stats_on_closed);
+	timer_close_then(&s->timer, stats_on_closed);
 }
 
 static void stats_deliver(struct sampler *s)
@@ -125,7 +126,7 @@ static void sample_done(struct job *j)
 	sampler_free(s);
 }
 
-static void stats_on_tick(uv_timer_t *t)
+static void stats_on_tick(struct timer *t)
 {
 	struct sampler *s = t->data;
 	const struct container *c = s->live->c;
@@ -153,9 +154,8 @@ static struct sampler *sampler_new(struct container_live *l)
 	s->live = l;
 	s->group = container_group(l);
 	engine_hold(l->engine);
-	(void)uv_timer_init(l->engine->config.loop, &s->timer);
-	s->timer.data = s;
-	(void)uv_timer_start(&s->timer, stats_on_tick, 0, INTERVAL_MS);
+	timer_init(&s->timer, l->engine->config.loop, s);
+	timer_repeat(&s->timer, stats_on_tick, 0, INTERVAL_MS);
 	return s;
 }
 

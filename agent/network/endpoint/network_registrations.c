@@ -54,15 +54,14 @@ struct registrations {
 	bool differs; /* the managers' list may differ from ours */
 };
 
-static void registrations_fire(uv_timer_t *timer);
+static void registrations_fire(struct timer *timer);
 
 /* Makes the timer fire within `ms`. Changes in one event loop iteration are sent together. */
 static void registrations_within(struct registrations *all, uint64_t ms)
 {
-	uv_timer_t *timer = &all->nets->registration_timer;
+	struct timer *timer = &all->nets->registration_timer;
 
-	if (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > ms)
-		(void)uv_timer_start(timer, registrations_fire, ms, 0);
+	timer_start_within(timer, registrations_fire, ms);
 }
 
 static void registrations_changed(struct registrations *all)
@@ -252,7 +251,7 @@ static void registration_waits_check(struct registrations *all)
 		registrations_within(all, REQUEST_RETRY_MS);
 }
 
-static void registrations_fire(uv_timer_t *timer)
+static void registrations_fire(struct timer *timer)
 {
 	struct registrations *all = ((struct networks *)timer->data)->registrations;
 	struct registration_requests requests = {.sequence = all->sequence};

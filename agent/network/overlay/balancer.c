@@ -49,9 +49,8 @@ void balancers_wake_at(struct networks *nets, uint64_t at_ms)
 {
 	uint64_t now = uv_now(nets->loop), ms = at_ms > now ? at_ms - now : 0;
 
-	if (!nets->closing &&
-	    (!uv_is_active((uv_handle_t *)&nets->tick) || uv_timer_get_due_in(&nets->tick) > ms))
-		(void)uv_timer_start(&nets->tick, nets->hooks->tick, MAX_OF(ms, (uint64_t)1), 0);
+	if (!nets->closing && (!timer_is_active(&nets->tick) || timer_due_in(&nets->tick) > ms))
+		timer_start(&nets->tick, nets->hooks->tick, MAX_OF(ms, (uint64_t)1));
 }
 
 void balancer_later(struct balancer *b, uint64_t *at, unsigned ms)

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "agent/network/state/state.h"
+#include "base/timer.h"
 #include "net/balance/balance.h"
 
 /* One service in a balancer. */
@@ -130,4 +131,4 @@ struct net_check *balancer_check_new(struct engine_network_live *net);
 
 /* balancer_tick.c */
 /* Starts the surveys, retries and polls that are due. Implements networks_hooks.tick. */
-void balancers_tick(uv_timer_t *timer);
+void balancers_tick(struct timer *timer);

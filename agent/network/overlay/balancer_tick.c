@@ -129,7 +129,7 @@ static void balancer_tick(struct balancer *b)
 	overlay_sync(b->net);
 }
 
-void balancers_tick(uv_timer_t *timer)
+void balancers_tick(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 

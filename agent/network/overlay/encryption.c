@@ -18,13 +18,14 @@
 #include "base/limits/network/encryption.h"
 #include "base/limits/network/tunnel.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "model/wire/session.h"
 
 #define BUSY_RETRY_MS 50 /* retry delay while another exclusive operation is pending */
 
 struct encryption {
 	struct networks *nets;
-	uv_timer_t timer;
+	struct timer timer;
 	void (*changed)(void *arg);
 	bool (*may_save)(void *arg);
 	void *changed_arg;
@@ -57,12 +58,12 @@ struct encryption_op {
 	unsigned mtu_max;
 };
 
-static void encryption_fire(uv_timer_t *timer);
+static void encryption_fire(struct timer *timer);
 
 static void encryption_in(struct encryption *c, uint64_t ms)
 {
 	if (!c->nets->closing)
-		(void)uv_timer_start(&c->timer, encryption_fire, ms, 0);
+		timer_start(&c->timer, encryption_fire, ms);
 }
 
 static void encryption_make_run(struct net_op *op)
@@ -164,7 +165,7 @@ static bool encryption_is_wanted(const struct networks *nets)
 	return hostnet_is_encrypted(mesh_network(nets));
 }
 
-static void encryption_fire(uv_timer_t *timer)
+static void encryption_fire(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct encryption *c = nets->encryption;
@@ -231,9 +232,9 @@ void encryption_open(struct networks *nets, const char *data_root)
 	encryption_schedule(nets);
 }
 
-void encryption_close(struct networks *nets, uv_close_cb closed)
+void encryption_close(struct networks *nets)
 {
-	uv_close((uv_handle_t *)&nets->encryption->timer, closed);
+	timer_close(&nets->encryption->timer);
 }
 
 void encryption_free(struct encryption *c)

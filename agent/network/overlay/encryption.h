@@ -13,7 +13,7 @@
 #include "net/overlay/transit.h"
 
 void encryption_open(struct networks *nets, const char *data_root);
-void encryption_close(struct networks *nets, uv_close_cb closed);
+void encryption_close(struct networks *nets);
 void encryption_free(struct encryption *c);
 
 /*

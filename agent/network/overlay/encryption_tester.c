@@ -22,13 +22,14 @@
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/encryption_tester.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "net/overlay/tunnel_probe.h"
 
 /* Probes that are read at a time: twice what a batch in each direction brings. */
 #define READS_MAX (8 * LIMIT_ENCRYPTION_TEST_PEERS)
 
 struct encryption_tester {
-	uv_timer_t timer;
+	struct timer timer;
 	int fd;        /* in the transit namespace, or -1 */
 	int port_fd;   /* for port probes; open whenever `fd` is */
 	uint64_t life; /* of the endpoint in which `fd` was opened */
@@ -197,7 +198,7 @@ static void batch_send(const struct networks *nets)
 	}
 }
 
-static void tester_fire(uv_timer_t *timer)
+static void tester_fire(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct encryption_tester *t = nets->encryption_tester;
@@ -243,7 +244,7 @@ static void keepalives_end(struct net_op *op)
 }
 
 /* Sends a keepalive to each node with which this one uses ESP, or which joined before it. */
-static void keepalives_fire(uv_timer_t *timer)
+static void keepalives_fire(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	const struct keyring *ring = encryption_keyring(nets);
@@ -280,12 +281,12 @@ void encryption_tester_reset(struct networks *nets)
 
 	tester_clear(t);
 	if (nets->encryption_test)
-		(void)uv_timer_start(&t->timer, tester_fire, 0, LIMIT_ENCRYPTION_TEST_MS);
+		timer_repeat(&t->timer, tester_fire, 0, LIMIT_ENCRYPTION_TEST_MS);
 	else if (nets->encrypts_all)
-		(void)uv_timer_start(&t->timer, keepalives_fire, LIMIT_ESP_KEEPALIVE_MS,
-				     LIMIT_ESP_KEEPALIVE_MS);
+		timer_repeat(&t->timer, keepalives_fire, LIMIT_ESP_KEEPALIVE_MS,
+			     LIMIT_ESP_KEEPALIVE_MS);
 	else
-		(void)uv_timer_stop(&t->timer);
+		timer_stop(&t->timer);
 }
 
 static struct bytes set_copy(const struct bytes *set)
@@ -308,9 +309,9 @@ void encryption_tester_open(struct networks *nets)
 	encryption_tester_reset(nets);
 }
 
-void encryption_tester_close(struct networks *nets, uv_close_cb closed)
+void encryption_tester_close(struct networks *nets)
 {
-	uv_close((uv_handle_t *)&nets->encryption_tester->timer, closed);
+	timer_close(&nets->encryption_tester->timer);
 }
 
 void encryption_tester_free(struct encryption_tester *t)

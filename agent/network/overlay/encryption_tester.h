@@ -9,7 +9,7 @@
 #include "model/swarm/encryption.h"
 
 void encryption_tester_open(struct networks *nets);
-void encryption_tester_close(struct networks *nets, uv_close_cb closed);
+void encryption_tester_close(struct networks *nets);
 /* Accepts NULL. */
 void encryption_tester_free(struct encryption_tester *t);
 

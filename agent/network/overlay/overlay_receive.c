@@ -61,7 +61,7 @@ static int deferred_apply(struct engine_network_live *net)
 	return rc;
 }
 
-static void on_defer_timeout(uv_timer_t *timer)
+static void on_defer_timeout(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	uint64_t now = uv_now(nets->loop), next = UINT64_MAX;
@@ -75,7 +75,7 @@ static void on_defer_timeout(uv_timer_t *timer)
 			overlay_table_applied(net->table, 0, false);
 	}
 	if (next != UINT64_MAX)
-		(void)uv_timer_start(timer, on_defer_timeout, next - now, 0);
+		timer_start(timer, on_defer_timeout, next - now);
 }
 
 static bool update_follows(const struct session_peers *last, const struct session_peers *m)
@@ -98,8 +98,8 @@ int overlay_receive(struct engine_network_live *net, const struct session_peers 
 		if (!older || !m->complete || !m->version || nets->closing)
 			return updates_apply(net, m, 1);
 		net->deferred_until_ms = uv_now(nets->loop) + DEFER_MS;
-		if (!uv_is_active((uv_handle_t *)&nets->defer))
-			(void)uv_timer_start(&nets->defer, on_defer_timeout, DEFER_MS, 0);
+		if (!timer_is_active(&nets->defer))
+			timer_start(&nets->defer, on_defer_timeout, DEFER_MS);
 	}
 	table_copy(&session_peers_table, LIST_ADD(deferred), m);
 	return older && deferred->n < DEFER_MAX ? 0 : deferred_apply(net);

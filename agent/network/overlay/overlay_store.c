@@ -186,7 +186,7 @@ void engine_overlay_keep_last(struct engine *engine)
 	nets->host_stopping = true;
 }
 
-static void on_save(uv_timer_t *timer)
+static void on_save(struct timer *timer)
 {
 	overlay_store_flush(timer->data);
 }
@@ -195,8 +195,8 @@ static void save_later(struct engine_network_live *net)
 {
 	net->changed = true;
 	journal_mark(net, true);
-	if (!uv_is_active((uv_handle_t *)&net->nets->save))
-		(void)uv_timer_start(&net->nets->save, on_save, SAVE_MS, 0);
+	if (!timer_is_active(&net->nets->save))
+		timer_start(&net->nets->save, on_save, SAVE_MS);
 }
 
 void overlay_store_update(struct engine_network_live *net, const struct session_peers *m)

@@ -26,6 +26,7 @@
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/tunnel.h"
 #include "base/log.h"
+#include "base/timer.h"
 #include "model/wire/session.h"
 #include "model/wire/usage.h"
 #include "net/kernel/raw_udp.h"
@@ -95,7 +96,7 @@ struct tunnel_tester {
 	struct err lacks_keys;  /* why an encrypted test was left out: no key or no common cipher */
 	unsigned failed_rounds; /* in a row, up to this one */
 	unsigned attempts;      /* how often its unanswered probes have been sent */
-	uv_timer_t timer;       /* starts the next attempt; inactive during the survey */
+	struct timer timer;     /* starts the next attempt; inactive during the survey */
 	void (*done)(void *arg); /* called at its end; NULL once the tests are stopped */
 	void *arg;
 
@@ -140,7 +141,7 @@ static void loss_report(struct tunnel_tester *t, struct tunnel_test *test)
 /* Replaces the report's failures with those of this round, and calls `done`. */
 static void round_end(struct tunnel_tester *t)
 {
-	(void)uv_timer_stop(&t->timer);
+	timer_stop(&t->timer);
 	t->running = false;
 	while (t->report.failed.n)
 		table_done(&tunnel_loss_table, &t->report.failed.v[--t->report.failed.n]);
@@ -175,7 +176,7 @@ static void port_probe_send(const struct tunnel_tester *t, const struct tunnel_t
 }
 
 /* Sends the unanswered probes, or ends the round if there are none or no attempt is left. */
-static void attempt_fire(uv_timer_t *timer)
+static void attempt_fire(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct tunnel_tester *t = nets->tunnel_tester;
@@ -196,7 +197,7 @@ static void attempt_fire(uv_timer_t *timer)
 			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
 	}
 	t->attempts++;
-	(void)uv_timer_start(timer, attempt_fire, LIMIT_TUNNEL_ATTEMPT_MS, 0);
+	timer_start(timer, attempt_fire, LIMIT_TUNNEL_ATTEMPT_MS);
 }
 
 static struct tunnel_test *test_find(const struct tunnel_tester *t, const char *node,
@@ -343,7 +344,7 @@ static void on_probes(uv_poll_t *poll, int status, int events)
 		probes_read(t, kind, t->channels[kind].diverted_fd);
 	}
 	port_probes_read(t);
-	if (uv_is_active((uv_handle_t *)&t->timer) && tests_have_responses(t))
+	if (timer_is_active(&t->timer) && tests_have_responses(t))
 		round_end(t);
 }
 
@@ -615,7 +616,7 @@ void engine_tunnels_test(struct engine *engine, const struct tunnel_targets *tar
 		}
 	t->done = done;
 	t->arg = arg;
-	if (uv_is_active((uv_handle_t *)&t->timer)) /* the round is about to end */
+	if (timer_is_active(&t->timer)) /* the round is about to end */
 		return;
 	if (t->running || t->epoll < 0 || t->nets->closing) {
 		done(arg);
@@ -723,9 +724,9 @@ void engine_tunnels_stop(struct engine *engine)
 {
 	struct tunnel_tester *t = engine_networks_of(engine)->tunnel_tester;
 
-	if (uv_is_active((uv_handle_t *)&t->timer)) /* otherwise survey_end() ends the round */
+	if (timer_is_active(&t->timer)) /* otherwise survey_end() ends the round */
 		t->running = false;
-	(void)uv_timer_stop(&t->timer);
+	timer_stop(&t->timer);
 	tester_clear(t);
 }
 
@@ -760,7 +761,7 @@ void tunnel_tester_open(struct networks *nets)
 
 void tunnel_tester_close(struct networks *nets, uv_close_cb closed)
 {
-	uv_close((uv_handle_t *)&nets->tunnel_tester->timer, closed);
+	timer_close(&nets->tunnel_tester->timer);
 	if (nets->tunnel_tester->epoll >= 0)
 		uv_close((uv_handle_t *)&nets->tunnel_tester->poll, closed);
 }

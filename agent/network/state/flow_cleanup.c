@@ -62,12 +62,12 @@ static void flow_pass_end(struct net_op *op)
 	pass_schedule(nets);
 }
 
-static void flow_pass_start(uv_timer_t *timer)
+static void flow_pass_start(struct timer *timer)
 {
 	struct networks *nets = timer->data;
 	struct flow_pass *p = xcalloc(1, sizeof *p);
 
-	(void)uv_timer_stop(timer);
+	timer_stop(timer);
 	p->op = (struct net_op){.run = flow_pass_run, .end = flow_pass_end};
 	p->requests = TAKE_PTR(nets->flow_cleanup.waiting);
 	for (const struct flow_cleanup_request *r = p->requests; r; r = r->next)
@@ -90,8 +90,8 @@ static void pass_schedule(struct networks *nets)
 		flow_pass_start(&f->pause);
 		return;
 	}
-	uv_ref((uv_handle_t *)&f->pause); /* the requests are unfinished work */
-	(void)uv_timer_start(&f->pause, flow_pass_start, f->next_ms - now, 0);
+	timer_set_background(&f->pause, false); /* the requests are unfinished work */
+	timer_start(&f->pause, flow_pass_start, f->next_ms - now);
 }
 
 void flow_cleanup_add(struct networks *nets, struct flow_cleanup_request *r, bool urgent)

@@ -153,12 +153,10 @@ void network_reply(struct networks *nets, engine_done done, void *arg, int statu
 	net_op_start(nets, NULL, op);
 }
 
-void networks_timer_open(struct networks *nets, uv_timer_t *timer)
+void networks_timer_open(struct networks *nets, struct timer *timer)
 {
-	(void)uv_timer_init(nets->loop, timer);
-	timer->data = nets;
-	uv_unref((uv_handle_t *)timer);
-	nets->handles++;
+	timer_init(timer, nets->loop, nets);
+	timer_set_background(timer, true);
 }
 
 void networks_poll_open(struct networks *nets, uv_poll_t *poll, int fd, uv_poll_cb readable)

@@ -8,6 +8,7 @@
 
 #include "agent/engine/job.h"
 #include "agent/network/state/state.h"
+#include "base/timer.h"
 
 /*
  * A blocking operation. The operations of one network start in the order in which they were queued
@@ -48,5 +49,5 @@ void network_reply(struct networks *nets, engine_done done, void *arg, int statu
  * These initialize a handle that does not keep the event loop alive, and count it in nets->handles.
  * The poll is started unless `readable` is NULL.
  */
-void networks_timer_open(struct networks *nets, uv_timer_t *timer);
+void networks_timer_open(struct networks *nets, struct timer *timer);
 void networks_poll_open(struct networks *nets, uv_poll_t *poll, int fd, uv_poll_cb readable);

@@ -22,6 +22,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/network/network.h"
 #include "base/multimap.h"
+#include "base/timer.h"
 #include "model/allocation/ipam.h"
 #include "net/bridge/bridge.h"
 #include "net/bridge/port_claim.h"
@@ -188,7 +189,7 @@ struct network_waiter;
 struct rules_state {
 	struct net_watch watch;
 	uv_poll_t poll;
-	uv_timer_t pause;          /* runs between two checks */
+	struct timer pause;        /* runs between two checks */
 	struct net_rules_seen due; /* what must be restored */
 	bool check;                /* our nftables table must be verified */
 	bool outdated;             /* it must be rewritten because our settings changed */
@@ -205,7 +206,7 @@ struct reconciler {
 	int monitor; /* notifications from the host's namespace */
 	uv_poll_t poll;
 	struct engine_network_live *due; /* the networks with a check due, earliest first */
-	uv_timer_t next;                 /* starts the checks that are due */
+	struct timer next;               /* starts the checks that are due */
 	uint64_t next_ms;                /* loop time at which it fires, if it is active */
 	unsigned periods;
 	bool checking; /* a check that only reports is running */
@@ -260,7 +261,7 @@ struct flow_cleanup {
 	bool urgent;      /* one of those is */
 	bool running;     /* a pass is queued or running */
 	uint64_t next_ms; /* loop time at which the pause ends */
-	uv_timer_t pause;
+	struct timer pause;
 };
 
 /* See agent/engine/engine_peers.h. */
@@ -281,7 +282,7 @@ struct networks_hooks {
 	/* The network has new devices, which must be checked for drift from now on. */
 	void (*check)(struct engine_network_live *net);
 	/* The balancers' timer has expired. */
-	uv_timer_cb tick;
+	timer_fn tick;
 };
 
 /* All networks and sandboxes of one engine. */
@@ -304,7 +305,7 @@ struct networks {
 	struct mesh *mesh;
 	struct engine_network_live *mesh_net;   /* the routing mesh, which is not in `nets` */
 	struct engine_watch mesh_watch;         /* see mesh_tasks_watch() */
-	uv_timer_t tick;                        /* see balancers_wake_at() */
+	struct timer tick;                      /* see balancers_wake_at() */
 	struct proxy_path *paths, *paths_dirty; /* private to overlay/proxy_paths.c */
 	bool paths_routed;                      /* likewise */
 	struct proxy_watch *proxy_watch;        /* private to overlay/proxy_watch.c */
@@ -324,7 +325,7 @@ struct networks {
 	struct network_waiter *gateway_waiters;
 	/* These two are private to endpoint/network_registrations.c. */
 	struct registrations *registrations;
-	uv_timer_t registration_timer;
+	struct timer registration_timer;
 	struct encryption *encryption;
 	/* Only overlay/tunnel_switch.c changes these two. */
 	bool encrypts_all;        /* every overlay is encrypted, whatever its options */
@@ -344,14 +345,14 @@ struct networks {
 	unsigned in_flight;             /* operations on the thread pool */
 	struct net_op *held, **held_end;
 	char *tables_dir; /* the directory of stored overlay tables */
-	uv_timer_t save, defer;
+	struct timer save, defer;
 	bool host_stopping;                         /* see engine_overlay_keep_last() */
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
-	unsigned handles;  /* open timers and polls */
-	uv_timer_t period; /* starts the periodic checks */
-	uv_timer_t settle; /* fires in the first event loop iteration */
-	unsigned busy;     /* unfinished operations and traces, which delay shutdown */
+	unsigned handles;    /* open polls */
+	struct timer period; /* starts the periodic checks */
+	struct timer settle; /* fires in the first event loop iteration */
+	unsigned busy;       /* unfinished operations and traces, which delay shutdown */
 	bool closing;
 	void (*closed)(void *arg);
 	void *closed_arg;

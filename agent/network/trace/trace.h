@@ -15,6 +15,7 @@
 #include "agent/engine/job.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay_table.h"
+#include "base/timer.h"
 #include "net/balance/mesh.h"
 
 enum path_kind {
@@ -82,7 +83,7 @@ struct trace {
 	size_t running;
 	struct trace_note *remote_request; /* the request being answered; NULL for our own trace */
 	size_t awaited;                    /* pending responses from other nodes */
-	uv_timer_t timeout;
+	struct timer timeout;
 	struct trace *next; /* in tracing.asking */
 };
 

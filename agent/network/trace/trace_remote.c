@@ -48,19 +48,19 @@ static void side_request(struct path *p, struct path_end *end)
 	p->trace->awaited++;
 }
 
-static void wait_closed(uv_handle_t *timer)
+static void wait_closed(struct timer *timer)
 {
 	struct trace *t = timer->data;
 
 	trace_release(t);
 }
 
-static void wait_end(uv_timer_t *timer)
+static void wait_end(struct timer *timer)
 {
 	struct trace *t = timer->data;
 
 	LL_DELETE(t->nets->tracing.waiting, t);
-	uv_close((uv_handle_t *)timer, wait_closed);
+	timer_close_then(timer, wait_closed);
 }
 
 void trace_request(struct trace *t)
@@ -73,9 +73,8 @@ void trace_request(struct trace *t)
 		return;
 	trace_hold(t);
 	LL_PREPEND(t->nets->tracing.waiting, t);
-	(void)uv_timer_init(t->nets->loop, &t->timeout);
-	t->timeout.data = t;
-	(void)uv_timer_start(&t->timeout, wait_end, LIMIT_TRACE_REQUEST_MS, 0);
+	timer_init(&t->timeout, t->nets->loop, t);
+	timer_start(&t->timeout, wait_end, LIMIT_TRACE_REQUEST_MS);
 }
 
 static char *printable_copy(const char *text)

@@ -69,7 +69,7 @@ static void timer_fire(void *arg)
 	t->fire(t);
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	const struct sim_world *w = arg;
 
@@ -79,11 +79,11 @@ static void timer_stop(void *arg, struct world_timer *t)
 }
 
 /* A zero delay still takes time, so that a timer that keeps rearming cannot stop the clock. */
-static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	const struct sim_world *w = arg;
 
-	timer_stop(arg, t);
+	stub_timer_stop(arg, t);
 	t->impl = sim_after(w->sim, delay_ms ? delay_ms * SIM_MS : HOST_TURN_US, w->node,
 			    timer_fire, NULL, t);
 }
@@ -92,8 +92,8 @@ void world_uv_init(struct world *w, uv_loop_t *loop)
 {
 	*w = container_of(loop, struct host, loop)->node.world.world;
 	w->wall_ns = world_wall;
-	w->timer_start = timer_start;
-	w->timer_stop = timer_stop;
+	w->timer_start = stub_timer_start;
+	w->timer_stop = stub_timer_stop;
 }
 
 struct host *host_running(void)

@@ -129,7 +129,7 @@ static void a_stuck_pool_is_reported_and_leaves_threads_for_raft(void **state)
 	assert_int_equal(timers_configure(NULL, NULL), 0);
 	for (unsigned i = 0; i < jobs; i++)
 		job_start(&loop, job_new(run_stuck));
-	assert_int_equal(uv_timer_get_due_in(&pool.stall), LIMIT_POOL_STALL_MS);
+	assert_int_equal(timer_due_in(&pool.stall), LIMIT_POOL_STALL_MS);
 	finish_stuck(jobs);
 }
 

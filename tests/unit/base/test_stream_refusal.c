@@ -523,7 +523,7 @@ static void the_idle_make_way_for_those_who_wait(void **state)
  */
 static void timeouts_suspend(struct stream_hub *h)
 {
-	(void)uv_timer_stop(&h->tick);
+	timer_stop(&h->tick);
 }
 
 static void many_shake_hands_at_once(void **state)

@@ -14,18 +14,18 @@ static struct history *history;
 static struct world_timer *armed;
 static const struct json_stamp none;
 
-static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	assert_int_equal(delay_ms, LIMIT_LIST_CACHE_MS);
 	armed = t;
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	armed = NULL;
 }
 
-static struct world world = {.timer_start = timer_start, .timer_stop = timer_stop};
+static struct world world = {.timer_start = stub_timer_start, .timer_stop = stub_timer_stop};
 
 STUB(manager_history, struct history *, (struct manager * m), history);
 STUB(manager_world, const struct world *, (struct manager * m), &world);

@@ -127,7 +127,7 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
-	uv_close((uv_handle_t *)&m.shutdown->timer, NULL);
+	timer_close(&m.shutdown->timer);
 	(void)uv_run(&loop, UV_RUN_DEFAULT);
 	free(m.shutdown);
 	return uv_loop_close(&loop);

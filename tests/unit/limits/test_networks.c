@@ -123,9 +123,9 @@ static int setup(void **state)
 	world_run(engine->host, "ip addr add 192.0.2.1/24 dev lo");
 	rig_open(engine);
 	LOOP_UNTIL(&rig_loop, !engine->networks->busy);
-	(void)uv_timer_stop(&engine->networks->period); /* its repairs would hide a missed retry */
+	timer_stop(&engine->networks->period); /* its repairs would hide a missed retry */
 	REPEAT_UNTIL(loop_advance(&rig_loop, QUIET_MS),
-		     !uv_is_active((uv_handle_t *)&engine->networks->rules.pause));
+		     !timer_is_active(&engine->networks->rules.pause));
 	loop_advance(&rig_loop, QUIET_MS);
 	return 0;
 }

@@ -111,13 +111,13 @@ void wrap_pinning_free(struct pinning *p)
 {
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 }
 
 const struct world *wrap_manager_world(struct manager *m)
 {
-	static const struct world world = {.timer_stop = timer_stop};
+	static const struct world world = {.timer_stop = stub_timer_stop};
 
 	return &world;
 }

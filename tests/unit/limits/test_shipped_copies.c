@@ -35,19 +35,19 @@ static uint64_t world_now(void *arg)
 	return now_ms;
 }
 
-static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	timer = t;
 	due_ms = now_ms + delay_ms;
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	timer = NULL;
 }
 
 static const struct world world = {
-	.mono_ms = world_now, .timer_start = timer_start, .timer_stop = timer_stop};
+	.mono_ms = world_now, .timer_start = stub_timer_start, .timer_stop = stub_timer_stop};
 
 STUB(manager_store, struct store *, (struct manager * m), store);
 STUB(manager_world, const struct world *, (struct manager * m), &world);

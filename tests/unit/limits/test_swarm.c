@@ -264,7 +264,7 @@ int wrap_stream_connect(struct stream_hub *h, const struct stream_target *t,
 	return 0;
 }
 
-static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	calls.timer = t;
 }
@@ -294,7 +294,7 @@ static void workers_add(void)
 
 static void all_missing_nodes_are_called_but_not_at_once(void **state)
 {
-	struct swarm s = {.world = {.wall_ns = wall_ns, .timer_start = timer_start},
+	struct swarm s = {.world = {.wall_ns = wall_ns, .timer_start = stub_timer_start},
 			  .state.node = (char *)"self",
 			  .manager = (struct manager *)&calls};
 

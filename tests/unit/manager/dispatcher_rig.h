@@ -421,8 +421,8 @@ static inline void rig_start(unsigned nodes)
 	memset(&rig, 0, sizeof rig);
 	rig.world = (struct world){.mono_ms = mono_ms,
 				   .wall_ns = wall_ns,
-				   .timer_start = timer_start,
-				   .timer_stop = timer_stop,
+				   .timer_start = stub_timer_start,
+				   .timer_stop = stub_timer_stop,
 				   .work = work};
 	rig.now_ms = 1000;
 	rig.leader = &rig.managers[RIG_MANAGERS - 1];

@@ -64,7 +64,7 @@ static struct {
 	bool timed;     /* CPU time also advances the clock */
 	double turn_ms; /* CPU time at the start of this loop iteration; 0 between iterations */
 	double longest_ms;
-	struct timer {
+	struct armed_timer {
 		struct world_timer *t;
 		uint64_t due_ms;
 	} timers[16 * RIG_MANAGERS];
@@ -355,21 +355,21 @@ static inline uint64_t mono_ms(void *arg)
 	return (uint64_t)(rig.now_ms + (rig.timed && rig.turn_ms > 0 ? cpu_ms() - rig.turn_ms : 0));
 }
 
-static inline void timer_stop(void *arg, struct world_timer *t)
+static inline void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	for (size_t i = 0; i < ARRAY_LEN(rig.timers); i++)
 		if (rig.timers[i].t == t)
 			rig.timers[i].t = NULL;
 }
 
-static inline void timer_start(void *arg, struct world_timer *t, uint64_t ms)
+static inline void stub_timer_start(void *arg, struct world_timer *t, uint64_t ms)
 {
 	size_t i = 0;
 
-	timer_stop(arg, t);
+	stub_timer_stop(arg, t);
 	while (rig.timers[i].t)
 		assert_true(++i < ARRAY_LEN(rig.timers));
-	rig.timers[i] = (struct timer){t, mono_ms(arg) + ms};
+	rig.timers[i] = (struct armed_timer){t, mono_ms(arg) + ms};
 }
 
 static inline void work(void *arg, struct world_work *w)
@@ -409,7 +409,7 @@ static inline void pool_run(void)
 /* Fires the next timer. Returns false if none is due by `end_ms`. */
 static inline bool timer_next(uint64_t end_ms)
 {
-	struct timer *next = NULL;
+	struct armed_timer *next = NULL;
 	struct world_timer *t;
 
 	for (size_t i = 0; i < ARRAY_LEN(rig.timers); i++)

@@ -134,7 +134,7 @@ static uint64_t mono_ms(void *arg)
 	return ((struct manager *)arg)->mono_ms;
 }
 
-static void timer_start(void *arg, struct world_timer *t, uint64_t ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t ms)
 {
 	struct manager *m = arg;
 
@@ -142,7 +142,7 @@ static void timer_start(void *arg, struct world_timer *t, uint64_t ms)
 	m->due_ms = m->mono_ms + ms;
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	((struct manager *)arg)->timer = NULL;
 }
@@ -203,8 +203,8 @@ static int setup(void **state)
 	f->m.world = (struct world){.arg = &f->m,
 				    .wall_ns = wall_ns,
 				    .mono_ms = mono_ms,
-				    .timer_start = timer_start,
-				    .timer_stop = timer_stop};
+				    .timer_start = stub_timer_start,
+				    .timer_stop = stub_timer_stop};
 	f->m.mono_ms = 5000;
 	f->m.wall_ns = f->m.leader_ns = 1700000000LL * 1000000000;
 	f->m.store = store_new();

@@ -53,19 +53,19 @@ static uint64_t mono_ms(void *arg)
 	return (uint64_t)(c->now / NS_PER_MS);
 }
 
-static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	timer = t;
 	timer_ms = mono_ms(NULL) + delay_ms;
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	timer = NULL;
 }
 
 static const struct world world = {
-	.mono_ms = mono_ms, .timer_start = timer_start, .timer_stop = timer_stop};
+	.mono_ms = mono_ms, .timer_start = stub_timer_start, .timer_stop = stub_timer_stop};
 
 static int request(const struct control_request *r)
 {

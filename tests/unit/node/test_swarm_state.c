@@ -81,12 +81,12 @@ static void setting_a_log_aside_resumes_with_its_key(void **state)
 
 static struct world_timer *armed;
 
-static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+static void stub_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
 {
 	armed = t;
 }
 
-static void timer_stop(void *arg, struct world_timer *t)
+static void stub_timer_stop(void *arg, struct world_timer *t)
 {
 	if (armed == t)
 		armed = NULL;
@@ -114,7 +114,7 @@ static void a_demoted_manager_removes_its_log_once_the_disk_recovers(void **stat
 	struct err e = ERR_INIT;
 
 	s->dir = dir;
-	s->world = (struct world){.timer_start = timer_start, .timer_stop = timer_stop};
+	s->world = (struct world){.timer_start = stub_timer_start, .timer_stop = stub_timer_stop};
 	s->state.role = ROLE_WORKER;
 	s->cert = swarm_cert_new(s);
 	s->role = swarm_role_new(s);
