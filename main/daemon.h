@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "agent/engine/engine.h"
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "api/audit/audit.h"
 #include "api/host/ping.h"
 #include "api/metrics/metrics.h"

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <uv.h>
 
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "base/timer.h"
 
 /* Zero-initialize it. */

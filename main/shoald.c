@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "base/crypt/crypto.h"
 #include "base/crypt/secret_memory.h"
 #include "base/heap.h"

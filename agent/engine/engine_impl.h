@@ -13,7 +13,7 @@
 #include "agent/engine/engine.h"
 #include "agent/engine/engine_events.h"
 #include "agent/engine/engine_usage.h"
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "base/hash.h"
 #include "base/limits/engine.h"
 #include "base/limits/ids.h"

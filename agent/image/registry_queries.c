@@ -8,7 +8,7 @@
 #include "agent/engine/engine_query.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "agent/image/pulls_impl.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"

@@ -9,7 +9,7 @@
 
 #include "agent/engine/engine_usage.h"
 #include "agent/engine/image_event.h"
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "base/timer.h"
 
 struct engine;

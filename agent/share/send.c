@@ -8,7 +8,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "agent/share/wire.h"
 #include "base/clock.h"
 #include "base/limits/swarm/share.h"

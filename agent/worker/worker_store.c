@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "agent/worker/worker_impl.h"
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,12 +1,12 @@
 /*
  * Per-network queues for blocking work.
  *
- * A net_op is a job (agent/engine/job.h) with an ordering. This file only decides when each job
+ * A net_op is a job (base/job.h) with an ordering. This file only decides when each job
  * starts; it has no threads of its own.
  */
 #pragma once
 
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "agent/network/state/state.h"
 #include "base/timer.h"
 

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "agent/engine/engine_trace.h"
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay_table.h"
 #include "base/timer.h"

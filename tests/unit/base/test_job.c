@@ -1,5 +1,5 @@
 /*
- * Tests of agent/engine/job.h.
+ * Tests of base/job.h.
  *
  * In every mode a job runs off the event loop and calls back on it. Each mode's limit holds
  * when its jobs are stuck, and leaves threads for other work.
@@ -9,7 +9,7 @@
 #include <semaphore.h>
 #include <stdio.h>
 
-#include "agent/engine/job.h"
+#include "base/job.h"
 #include "base/limits/engine.h"
 #include "base/limits/image.h"
 #include "base/limits/volume.h"

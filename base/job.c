@@ -1,7 +1,7 @@
 /*
  * Runs jobs on the thread pool or on their own threads. See job.h.
  */
-#include "agent/engine/job.h"
+#include "base/job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
