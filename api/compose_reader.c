@@ -6,7 +6,6 @@
  */
 #include "api/compose_reader.h"
 
-#include <pthread.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -14,6 +13,7 @@
 
 #include <utlist.h>
 
+#include "base/job.h"
 #include "base/limits/compose.h"
 #include "base/limits/relative.h"
 #include "base/limits/ship.h"
@@ -24,9 +24,9 @@
 #define NAMESPACE_LABEL "com.docker.stack.namespace"
 
 struct compose_call {
-	uv_async_t finished;
-	pthread_t thread;
-	bool started, has_thread;
+	uv_loop_t *loop;
+	struct job job;
+	bool started;
 	compose_read_fn done; /* NULL once cancelled */
 	void *arg;
 	struct compose_call *prev, *next;
@@ -173,14 +173,12 @@ static int reading_get(struct compose_call *c, struct err *e)
 	return rc;
 }
 
-static void *reader_thread(void *arg)
+static void reader_work(struct job *j)
 {
-	struct compose_call *c = arg;
+	struct compose_call *c = container_of(j, struct compose_call, job);
 
 	if (reading_get(c, &c->e) < 0)
 		(void)err_wrap(&c->e, "cannot read the Compose files");
-	(void)uv_async_send(&c->finished);
-	return NULL;
 }
 
 /* ---- The event loop ---- */
@@ -190,44 +188,27 @@ static void readers_start(void)
 	struct compose_call *c = calls;
 
 	for (unsigned i = 0; c && i < LIMIT_READERS; i++, c = c->next) {
-		int error;
-
-		if (c->started)
-			continue;
+		if (!c->started)
+			job_start(c->loop, &c->job);
 		c->started = true;
-		error = pthread_create(&c->thread, NULL, reader_thread, c);
-		c->has_thread = error == 0;
-		if (!c->has_thread) {
-			(void)err_set(
-				&c->e, -EAGAIN,
-				"cannot start a thread to read the Compose files: %s; try again",
-				strerror(error));
-			(void)uv_async_send(&c->finished);
-		}
 	}
 }
 
-static void reader_closed(uv_handle_t *handle)
+static void reader_finished(struct job *j)
 {
-	struct compose_call *c = handle->data;
+	auto_free struct compose_call *c = container_of(j, struct compose_call, job);
 
-	compose_reading_done(&c->reading);
-	buf_done(&c->input);
-	free(c->name);
-	free(c);
-}
-
-static void reader_finished(uv_async_t *handle)
-{
-	struct compose_call *c = handle->data;
-
-	if (c->has_thread)
-		(void)pthread_join(c->thread, NULL);
+	if (j->status < 0)
+		(void)err_set(&c->e, -EAGAIN,
+			      "cannot start a thread to read the Compose files: %s; try again",
+			      strerror(-j->status));
 	DL_DELETE(calls, c);
 	readers_start();
 	if (c->done)
 		c->done(c->arg, c->e.code ? NULL : &c->reading, &c->e);
-	uv_close((uv_handle_t *)handle, reader_closed);
+	compose_reading_done(&c->reading);
+	buf_done(&c->input);
+	free(c->name);
 }
 
 int compose_reader_start(uv_loop_t *loop, const char *name, const struct compose_source *source,
@@ -236,7 +217,6 @@ int compose_reader_start(uv_loop_t *loop, const char *name, const struct compose
 	auto_buf input = BUF_SECRET(LIMIT_READER_INPUT);
 	struct compose_call *c;
 	unsigned count;
-	int rc;
 
 	DL_COUNT(calls, c, count);
 	if (count >= LIMIT_READERS + LIMIT_READERS_WAITING)
@@ -249,12 +229,8 @@ int compose_reader_start(uv_loop_t *loop, const char *name, const struct compose
 			       "the stack's files are larger than %u MiB; split the stack",
 			       LIMIT_READER_INPUT >> 20);
 	c = xcalloc(1, sizeof *c);
-	rc = uv_async_init(loop, &c->finished, reader_finished);
-	if (rc < 0) {
-		free(c);
-		return err_code(e, rc, "cannot read the Compose files");
-	}
-	c->finished.data = c;
+	c->loop = loop;
+	c->job = (struct job){.mode = JOB_THREAD, .run = reader_work, .done = reader_finished};
 	c->done = done;
 	c->arg = arg;
 	c->name = xstrdup(name);
@@ -272,5 +248,5 @@ void compose_reader_cancel(struct compose_call *call)
 		return;
 	call->done = NULL;
 	if (!call->started)
-		reader_finished(&call->finished);
+		reader_finished(&call->job);
 }

@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/job.h"
 #include "base/limits/heap.h"
 #include "base/mem.h"
 
@@ -164,19 +165,19 @@ static struct heap_usage usage_now(void)
 				   .faults = u.ru_minflt + (int64_t)(expired_bytes >> 12)};
 }
 
-static void trim_run(uv_work_t *work)
+static void trim_run(void *arg)
 {
 	(void)heap_trim();
 }
 
-static void huge_run(uv_work_t *work)
+static void huge_run(void *arg)
 {
 	heap_use_huge_pages();
 }
 
-static void work_done(uv_work_t *work, int status)
+static void work_done(void *arg)
 {
-	struct heap_trimmer *t = container_of(work, struct heap_trimmer, work);
+	struct heap_trimmer *t = arg;
 
 	t->working = false;
 }
@@ -188,10 +189,10 @@ static void on_check(struct timer *timer)
 
 	if (t->working)
 		return;
-	if (large > t->large_bytes)
-		t->working = uv_queue_work(timer->loop, &t->work, huge_run, work_done) == 0;
-	else if (heap_trimmer_check(t, usage_now()))
-		t->working = uv_queue_work(timer->loop, &t->work, trim_run, work_done) == 0;
+	t->working = large > t->large_bytes || heap_trimmer_check(t, usage_now());
+	if (t->working)
+		(void)job_call(timer->loop, large > t->large_bytes ? huge_run : trim_run, work_done,
+			       t);
 	t->large_bytes = large;
 }
 

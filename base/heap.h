@@ -27,7 +27,6 @@ struct heap_usage {
 
 struct heap_trimmer {
 	struct timer timer;
-	uv_work_t work;
 	struct heap_usage checked, trimmed; /* at the last check, and at the last trim */
 	int64_t debt_ms;                    /* grows with each trim, and shrinks with time */
 	int64_t since_trim_ms;

@@ -3,6 +3,7 @@
  */
 #include "base/job.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,8 +108,8 @@ static void job_long_advance(uv_loop_t *loop, struct job_queue *q)
 
 static void job_pool_done(uv_work_t *w, int status)
 {
-	struct job_pool *p = w->loop->data;
 	struct job *j = w->data;
+	struct job_pool *p = j->mode == JOB_RESERVED ? NULL : w->loop->data;
 
 	if (p) {
 		if (p->stalled)
@@ -258,7 +259,48 @@ void job_start(uv_loop_t *loop, struct job *j)
 	case JOB_THREAD:
 		job_thread_start(loop, j);
 		break;
+	case JOB_RESERVED:
+		job_pool_submit(loop, j);
+		break;
 	case JOB_MOUNT: /* it needs job_start_mount() */
 		abort();
 	}
+}
+
+void job_skip(struct job *j)
+{
+	assert(j->mode == JOB_RESERVED);
+	(void)uv_cancel((uv_req_t *)&j->work);
+}
+
+/* ---- Jobs without a struct of the caller's ---- */
+
+struct call {
+	struct job job;
+	void (*run)(void *arg), (*done)(void *arg);
+	void *arg;
+};
+
+static void call_run(struct job *j)
+{
+	const struct call *c = container_of(j, struct call, job);
+
+	c->run(c->arg);
+}
+
+static void call_done(struct job *j)
+{
+	auto_free struct call *c = container_of(j, struct call, job);
+
+	c->done(c->arg);
+}
+
+struct job *job_call(uv_loop_t *loop, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+{
+	struct call *c = xmalloc(sizeof *c);
+
+	*c = (struct call){
+		{.mode = JOB_RESERVED, .run = call_run, .done = call_done}, run, done, arg};
+	job_start(loop, &c->job);
+	return &c->job;
 }

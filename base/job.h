@@ -1,9 +1,16 @@
 /*
  * Blocking work off the event loop.
  *
- * A job runs a blocking function on another thread and then calls back on the event loop. While it
- * runs, it owns its inputs and outputs and must touch nothing else. Everything in the agent that
- * may block uses a job.
+ * Nothing may block the event loop, so a *job* runs a blocking function on another thread, and then
+ * calls back on the loop. While it runs, it owns its inputs and outputs and must touch nothing
+ * else.
+ *
+ * libuv has one thread pool, on which Raft also writes its log. If jobs that wait for a dead disk
+ * or a silent peer took all of its threads, this manager would lose its place in the quorum. Each
+ * job therefore has a *mode*, which says how long it may block and so where it runs.
+ *
+ * Two wrappers add what their layer needs. engine_work() keeps the engine open until the job has
+ * ended, and world_work() lets a simulation decide when a manager's job runs.
  */
 #pragma once
 
@@ -29,6 +36,11 @@ enum job_run_mode {
 	 * its own thread, after waiting in the queue for those names. See job_start_mount().
 	 */
 	JOB_MOUNT,
+	/*
+	 * Work that the swarm's connections and consensus depend on, such as a TLS handshake or a
+	 * Raft snapshot. It runs on the thread pool, and does not wait behind the other modes.
+	 */
+	JOB_RESERVED,
 };
 
 /* A FIFO queue of jobs. Zero-initialize it. */
@@ -76,6 +88,13 @@ struct job {
  * no thread. Aborts if the loop is closed.
  */
 void job_start(uv_loop_t *loop, struct job *j);
+/*
+ * Starts a JOB_RESERVED for a caller that has no struct job of its own. Returns the job, which is
+ * valid until `done` is called.
+ */
+struct job *job_call(uv_loop_t *loop, void (*run)(void *arg), void (*done)(void *arg), void *arg);
+/* Skips run() of a JOB_RESERVED if no thread has begun it yet. done() is called in any case. */
+void job_skip(struct job *j);
 /*
  * Starts the job as a JOB_MOUNT. At most LIMIT_MOUNT_QUEUE_JOBS with the same key run at once, and
  * LIMIT_MOUNT_JOBS in all.

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/file_guard.h"
+#include "base/job.h"
 #include "base/limits/crypt.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/stream.h"
@@ -30,11 +31,10 @@ struct joining {
 	struct join_token token;
 	size_t next; /* index into request.remote_addrs */
 	/* DNS lookup of one remote address on the thread pool, and the resulting "IP:PORT" list. */
-	uv_work_t lookup;
+	struct job *lookup; /* NULL unless it is in progress */
 	struct strs found;
 	size_t next_found;
 	struct err lookup_err;
-	bool resolving;
 	bool must_encrypt;          /* a manager has responded with JOIN_MUST_ENCRYPT */
 	bool checking, can_encrypt; /* the check of the host's ciphers runs, or has passed */
 	bool opened;                /* the manager at `address` has completed the handshake */
@@ -63,7 +63,7 @@ static void joining_close(struct joining *j)
 {
 	j->over = true;
 	j->swarm->joining = NULL;
-	if (!j->resolving && !j->checking)
+	if (!j->lookup && !j->checking)
 		stream_hub_close(j->hub, joining_end, j);
 }
 
@@ -71,8 +71,8 @@ void swarm_join_cancel(struct swarm *s)
 {
 	if (!s->joining)
 		return;
-	if (s->joining->resolving)
-		(void)uv_cancel((uv_req_t *)&s->joining->lookup);
+	if (s->joining->lookup)
+		job_skip(s->joining->lookup);
 	joining_close(s->joining);
 }
 
@@ -235,20 +235,19 @@ static const struct stream_ops join_ops = {
 	.closed = join_closed,
 };
 
-static void lookup_run(uv_work_t *w)
+static void lookup_run(void *arg)
 {
-	struct joining *j = container_of(w, struct joining, lookup);
+	struct joining *j = arg;
 
 	(void)swarm_host_addresses(j->request.remote_addrs.v[j->next - 1], &j->found,
 				   &j->lookup_err);
 }
 
-static void lookup_done(uv_work_t *w, int status)
+static void lookup_done(void *arg)
 {
-	struct joining *j = container_of(w, struct joining, lookup);
+	struct joining *j = arg;
 
-	(void)status;
-	j->resolving = false;
+	j->lookup = NULL;
 	if (j->over) {
 		joining_close(j);
 		return;
@@ -266,8 +265,7 @@ static void lookup_start(struct joining *j)
 	j->next_found = 0;
 	j->next++;
 	j->lookup_err = ERR_INIT;
-	j->resolving = true;
-	(void)uv_queue_work(j->swarm->config.loop, &j->lookup, lookup_run, lookup_done);
+	j->lookup = job_call(j->swarm->config.loop, lookup_run, lookup_done, j);
 }
 
 static void join_next(struct joining *j)

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/crypt/api_cert.h"
 #include "base/http/http_peer.h"
+#include "base/job.h"
 #include "base/limits/crypt.h"
 #include "base/limits/token.h"
 #include "base/log.h"
@@ -24,7 +25,6 @@
 
 /* A check for renewal. It runs on the thread pool, because a host may have many interfaces. */
 struct renewal {
-	uv_work_t work;
 	struct server_cert *owner; /* NULL if the result is no longer wanted */
 	const struct api_ca *ca;   /* holds a reference */
 	struct strs names;
@@ -135,9 +135,9 @@ static int renewal_issue(struct renewal *n, struct err *e)
 	return rc < 0 ? rc : cert_write(cert, &n->cert, e);
 }
 
-static void renewal_run(uv_work_t *work)
+static void renewal_run(void *arg)
 {
-	struct renewal *n = container_of(work, struct renewal, work);
+	struct renewal *n = arg;
 	uint8_t digest[SHA256_LEN];
 
 	if (host_names_add(&n->names, &n->err) < 0)
@@ -168,9 +168,9 @@ static void renewal_install(struct server_cert *s, struct renewal *n)
 	s->trouble = ERR_INIT;
 }
 
-static void renewal_done(uv_work_t *work, int status)
+static void renewal_done(void *arg)
 {
-	struct renewal *n = container_of(work, struct renewal, work);
+	struct renewal *n = arg;
 
 	if (n->owner) {
 		n->owner->renewal = NULL;
@@ -207,7 +207,7 @@ static void renewal_start(struct server_cert *s, const struct api_ca *ca)
 			endpoint_add(&n->names, status.managers[i].addr);
 	(void)snprintf(s->ca_id, sizeof s->ca_id, "%s", ca->o.id);
 	s->renewal = n;
-	(void)uv_queue_work(s->timer.loop, &n->work, renewal_run, renewal_done);
+	(void)job_call(s->timer.loop, renewal_run, renewal_done, n);
 }
 
 static void ca_created(void *arg, int status, const struct control_answer *answer,

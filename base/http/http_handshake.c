@@ -11,6 +11,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "base/job.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -39,9 +40,9 @@ void http_handshake_failed(const struct http_tunnel *t, const char *why)
 
 static void handshakes_start(struct http_tls *tls);
 
-static void handshake_work(uv_work_t *work)
+static void handshake_work(void *arg)
 {
-	struct http_tunnel *t = container_of(work, struct http_tunnel, work);
+	struct http_tunnel *t = arg;
 	struct err e = ERR_INIT;
 
 	tls_accepted_feed(t->session, t->in.p, t->in.len);
@@ -69,9 +70,9 @@ static int handshake_continue(struct http_tunnel *t)
 	return http_tunnel_decrypt(t);
 }
 
-static void handshake_worked(uv_work_t *work, int status)
+static void handshake_worked(void *arg)
 {
-	struct http_tunnel *t = container_of(work, struct http_tunnel, work);
+	struct http_tunnel *t = arg;
 	struct http_tls *tls = t->tls;
 
 	tls->jobs--;
@@ -88,7 +89,7 @@ static void handshakes_start(struct http_tls *tls)
 		DL_DELETE2(tls->queue, t, queue_prev, queue_next);
 		t->stage = TUNNEL_WORKING;
 		tls->jobs++;
-		(void)uv_queue_work(tls->server->loop, &t->work, handshake_work, handshake_worked);
+		(void)job_call(tls->server->loop, handshake_work, handshake_worked, t);
 	}
 }
 

@@ -58,7 +58,6 @@ struct http_tunnel {
 	unsigned siblings; /* other tunnels on probation from that source */
 	uint64_t since_ms; /* when the client's time began; our own delays move it forward */
 	uint64_t queued_ms;
-	uv_work_t work;
 	int result; /* of the thread */
 	char *why;
 };

@@ -1,6 +1,7 @@
 /*
  * A stream's send queue, pausing and closing. See stream.h.
  */
+#include "base/job.h"
 #include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
@@ -159,7 +160,7 @@ static bool stream_begin_closed(struct stream *s)
 	stream_clear_deadline(s);
 	stream_queue_drop(s);
 	if (s->input == INPUT_IN_POOL)
-		(void)uv_cancel((uv_req_t *)&s->work);
+		job_skip(s->work);
 	return true;
 }
 

@@ -4,6 +4,7 @@
  * The handshake's cryptography runs on the thread pool. A stream is open once both hellos are
  * exchanged.
  */
+#include "base/job.h"
 #include "base/limits/swarm/stream.h"
 #include "base/stream/stream_impl.h"
 
@@ -48,9 +49,9 @@ void stream_tune(struct stream *s, int purpose)
 }
 
 /* Runs on the pool. It uses only `tls` and the two buffers, which the loop leaves alone. */
-static void handshake_work(uv_work_t *work)
+static void handshake_work(void *arg)
 {
-	struct stream *s = work->data;
+	struct stream *s = arg;
 
 	tls_transport_feed(&s->tls.io, s->handshake_in.p, s->handshake_in.len);
 	s->tls.io.out = &s->handshake_out;
@@ -119,9 +120,9 @@ static void handshake_failed(struct stream *s)
 	(void)stream_read_start(s);
 }
 
-static void on_handshake_worked(uv_work_t *work, int status)
+static void on_handshake_worked(void *arg)
 {
-	struct stream *s = work->data;
+	struct stream *s = arg;
 
 	s->input = INPUT_STOPPED;
 	s->idle_since_ms = uv_now(s->hub->loop);
@@ -147,10 +148,9 @@ static void on_handshake_worked(uv_work_t *work, int status)
 static void handshake_queue(struct stream *s)
 {
 	stream_read_stop(s);
-	s->work.data = s;
 	assert(s->input == INPUT_STOPPED);
 	s->input = INPUT_IN_POOL;
-	(void)uv_queue_work(s->hub->loop, &s->work, handshake_work, on_handshake_worked);
+	s->work = job_call(s->hub->loop, handshake_work, on_handshake_worked, s);
 }
 
 void stream_handshake_feed(struct stream *s, const uint8_t *p, size_t n)

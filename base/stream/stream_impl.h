@@ -72,7 +72,7 @@ struct stream {
 	uv_tcp_t tcp;
 	uv_connect_t connect;
 	uv_shutdown_t shutdown;
-	uv_work_t work;
+	struct job *work; /* valid while the input is INPUT_IN_POOL */
 	int work_rc;
 	int ended; /* the peer's closing error, held until buffered frames are delivered; or 0 */
 	struct buf handshake_in, handshake_out; /* ciphertext of the handshake */

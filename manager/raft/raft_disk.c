@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/job.h"
 #include "base/mem.h"
 #include "manager/raft/raft_disk_impl.h"
 #include "manager/raft/raft_heap.h"
@@ -316,7 +317,6 @@ static int disk_truncate(struct raft_io *io, raft_index index)
 /* Snapshots */
 
 struct disk_put {
-	uv_work_t work;
 	struct raft_io_snapshot_put put;
 	struct raft_io_snapshot_put *req;
 	raft_io_snapshot_put_cb cb;
@@ -329,15 +329,11 @@ struct disk_put {
 	struct raft_buffer buf;
 };
 
-static void put_free_run(uv_work_t *work)
+static void put_free_run(void *arg)
 {
-	free(container_of(work, struct disk_put, work)->buf.base);
-}
+	const struct disk_put *p = arg;
 
-static void put_freed(uv_work_t *work, int cancelled)
-{
-	(void)cancelled;
-	free(container_of(work, struct disk_put, work));
+	free(p->buf.base);
 }
 
 static void put_finish(struct disk_put *p, int status)
@@ -347,8 +343,7 @@ static void put_finish(struct disk_put *p, int status)
 
 	seal_key_unref(p->key);
 	/* Unmapping hundreds of megabytes would stall the event loop. */
-	if (uv_queue_work(p->disk->loop, &p->work, put_free_run, put_freed) != 0)
-		abort();
+	(void)job_call(p->disk->loop, put_free_run, free, p);
 	cb(req, status);
 }
 
@@ -365,9 +360,9 @@ static void disk_on_put(struct raft_io_snapshot_put *put, int status)
 	put_finish(p, status);
 }
 
-static void put_run(uv_work_t *work)
+static void put_run(void *arg)
 {
-	struct disk_put *p = container_of(work, struct disk_put, work);
+	struct disk_put *p = arg;
 	struct sealer *s = NULL;
 
 	p->status = sealer_new(p->key, &s, NULL);
@@ -376,13 +371,12 @@ static void put_run(uv_work_t *work)
 	sealer_free(s);
 }
 
-static void put_ran(uv_work_t *work, int cancelled)
+static void put_ran(void *arg)
 {
-	struct disk_put *p = container_of(work, struct disk_put, work);
+	struct disk_put *p = arg;
 	struct raft_disk *d = p->disk;
 	int rv;
 
-	(void)cancelled;
 	d->jobs--;
 	if (p->status < 0)
 		disk_fatal(d, "encrypting a snapshot", "the cipher failed");
@@ -417,13 +411,11 @@ static int disk_snapshot_put(struct raft_io *io, unsigned trailing,
 	if (trailing == 0)
 		d->next = snapshot->index + 1;
 	d->jobs++;
-	if (uv_queue_work(d->loop, &p->work, put_run, put_ran) != 0)
-		abort();
+	(void)job_call(d->loop, put_run, put_ran, p);
 	return 0;
 }
 
 struct disk_get {
-	uv_work_t work;
 	struct raft_io_snapshot_get get;
 	struct raft_io_snapshot_get *req;
 	raft_io_snapshot_get_cb cb;
@@ -433,9 +425,9 @@ struct disk_get {
 	int status;
 };
 
-static void disk_get_run(uv_work_t *work)
+static void disk_get_run(void *arg)
 {
-	struct disk_get *g = container_of(work, struct disk_get, work);
+	struct disk_get *g = arg;
 	struct sealer *s = NULL;
 
 	g->status = sealer_new(g->key, &s, NULL);
@@ -444,12 +436,11 @@ static void disk_get_run(uv_work_t *work)
 	sealer_free(s);
 }
 
-static void get_ran(uv_work_t *work, int cancelled)
+static void get_ran(void *arg)
 {
-	struct disk_get *g = container_of(work, struct disk_get, work);
+	struct disk_get *g = arg;
 	struct disk_get got = *g;
 
-	(void)cancelled;
 	if (g->status < 0)
 		disk_fatal(g->disk, "reading the last snapshot",
 			   "it is damaged, was modified, or is encrypted with another key");
@@ -468,8 +459,7 @@ static void on_get(struct raft_io_snapshot_get *get, struct raft_snapshot *snaps
 		disk_fatal(g->disk, "reading the last snapshot", g->disk->uv.errmsg);
 	g->snapshot = snapshot;
 	g->key = seal_key_ref(g->disk->key);
-	if (uv_queue_work(g->disk->loop, &g->work, disk_get_run, get_ran) != 0)
-		abort();
+	(void)job_call(g->disk->loop, disk_get_run, get_ran, g);
 }
 
 static int disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,

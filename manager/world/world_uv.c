@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/job.h"
 #include "base/mem.h"
 #include "base/stream/turn.h"
 #include "base/timer.h"
@@ -57,35 +58,23 @@ static void loop_timer_start(void *arg, struct world_timer *t, uint64_t delay_ms
 	timer_start_from_now(t->impl, loop_timer_fire, delay_ms);
 }
 
-struct job {
-	uv_work_t uv;
-	struct world_work *work;
-};
-
-static void on_run(uv_work_t *uv)
+static void work_run(void *arg)
 {
-	struct world_work *work = container_of(uv, struct job, uv)->work;
+	struct world_work *work = arg;
 
 	work->run(work);
 }
 
-static void on_ran(uv_work_t *uv, int status)
+static void work_done(void *arg)
 {
-	struct job *job = container_of(uv, struct job, uv);
-	struct world_work *work = job->work;
+	struct world_work *work = arg;
 
-	(void)status; /* jobs are never cancelled */
-	free(job);
 	work->done(work);
 }
 
 static void loop_work(void *arg, struct world_work *work)
 {
-	struct job *job = xcalloc(1, sizeof(*job));
-
-	job->work = work;
-	if (uv_queue_work(arg, &job->uv, on_run, on_ran) != 0)
-		abort();
+	(void)job_call(arg, work_run, work_done, work);
 }
 
 static bool loop_busy(void *arg)

@@ -18,6 +18,7 @@ MECHANISMS = [
     (r"\bpoll\(NULL\b|\b(?:u|nano)?sleep\(", ("cli/wait", "cli/service/port_forward", *(set(FLOORS) - {"cli"})),
      "cli/wait.h"),
     (r"\buv_timer_\w+", ("base/timer.c",), "struct timer in base/timer.h"),
+    (r"\buv_queue_work\b", ("base/job.c",), "struct job in base/job.h"),
 ]
 
 

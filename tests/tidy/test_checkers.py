@@ -214,6 +214,7 @@ def test_only_the_spawn_helper_starts_programs(tmp_path):
     ("agent/engine/container_get.c", "agent/engine/a.c", "net_dial_socket"),
     ("cli/wait.c", "cli/swarm/a.c", "usleep"),
     ("base/timer.c", "agent/a.c", "uv_timer_init"),
+    ("base/job.c", "api/a.c", "uv_queue_work"),
 ])
 def test_a_second_copy_of_a_mechanism_is_found(tmp_path, owner, other, name):
     for path in owner, other, "tests/unit/a.c":

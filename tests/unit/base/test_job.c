@@ -102,26 +102,25 @@ static void finish_stuck(unsigned jobs)
 	finish(jobs);
 }
 
-static void raft_work_run(uv_work_t *w)
+static void raft_work_run(void *arg)
 {
 }
 
-static void raft_work_done(uv_work_t *w, int status)
+static void raft_work_done(void *arg)
 {
-	*(bool *)w->data = true;
+	*(bool *)arg = true;
 }
 
 static void a_stuck_pool_is_reported_and_leaves_threads_for_raft(void **state)
 {
 	const unsigned jobs = 2 * (LIMIT_POOL_JOBS + LIMIT_POOL_RESERVE);
 	bool written = false;
-	uv_work_t work = {.data = &written};
 
 	assert_int_equal(timers_configure("pool-stall=20ms", NULL), 0);
 	for (unsigned i = 0; i < jobs; i++)
 		job_start(&loop, job_new(run_stuck));
 	assert_int_equal(pool.queue.running, LIMIT_POOL_JOBS);
-	assert_int_equal(uv_queue_work(&loop, &work, raft_work_run, raft_work_done), 0);
+	(void)job_call(&loop, raft_work_run, raft_work_done, &written);
 	while (!written || !pool.stalled)
 		(void)uv_run(&loop, UV_RUN_NOWAIT);
 	finish_stuck(jobs);
