@@ -32,7 +32,7 @@ struct manager_call *api_ca_create(struct manager *m, struct caller *replacer, c
 	struct api_ca ca = {0};
 	const struct control_request request = {.op = CONTROL_API_CA_CREATE,
 						.api_ca = &ca,
-						.force = replacer != NULL,
+						.replaces_ca = replacer != NULL,
 						.caller = replacer};
 	struct err e = ERR_INIT;
 	int rc = ca_generate(store_cluster(manager_store(m))->o.id, &cert, &key, &e);

@@ -155,12 +155,12 @@ static void restore_request(struct api_req *r, struct manager *m,
 		r, m,
 		(struct control_request){.op = CONTROL_SLOT_RESTORE,
 					 .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
-					 .snapshot = s->id,
-					 .taken = s->time,
-					 .force = older,
-					 .sequence = s->sequence,
-					 .source = &source,
-					 .foreign = foreign});
+					 .restore.snapshot = s->id,
+					 .restore.taken = s->time,
+					 .accepts_older = older,
+					 .restore.sequence = s->sequence,
+					 .restore.source = &source,
+					 .restore.foreign = foreign});
 	table_free(&restic_snapshot_table, s);
 }
 
@@ -194,18 +194,18 @@ static void slot_restore_ready(struct api_req *r, struct manager *m)
 	const struct control_request kept = {
 		.op = CONTROL_SLOT_RESTORE,
 		.target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
-		.kept = (char *)(uintptr_t)http_req_arg(r->http, "kept")};
+		.restore.kept = (char *)(uintptr_t)http_req_arg(r->http, "kept")};
 	struct backup_request *b;
 	const struct object *o;
 
 	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
 	    api_slot_arg(r, &(uint64_t){0}) < 0)
 		api_reply_error(r, &r->err);
-	else if (kept.kept && (!*kept.kept || http_req_arg(r->http, "snapshot") ||
-			       http_req_arg(r->http, "from")))
+	else if (kept.restore.kept && (!*kept.restore.kept || http_req_arg(r->http, "snapshot") ||
+				       http_req_arg(r->http, "from")))
 		api_reply_fail(r, -EINVAL,
 			       "kept needs a volume's name, and excludes a snapshot and a source");
-	else if (kept.kept)
+	else if (kept.restore.kept)
 		api_slot_request(r, m, kept);
 	else if ((b = backup_request_new(r, m)))
 		backup_list_readable(b, restore_send);
@@ -254,11 +254,11 @@ static void verification_send(struct backup_request *b)
 		return;
 	}
 	id = xstrdup(chosen->id);
-	api_slot_request(
-		r, m,
-		(struct control_request){.op = CONTROL_SLOT_VERIFY,
-					 .snapshot = id,
-					 .force = http_req_arg(r->http, "snapshot") != NULL});
+	api_slot_request(r, m,
+			 (struct control_request){
+				 .op = CONTROL_SLOT_VERIFY,
+				 .restore.snapshot = id,
+				 .snapshot_chosen = http_req_arg(r->http, "snapshot") != NULL});
 }
 
 /* The node looks for a slot's recorded snapshot itself, so that a failure is recorded too. */

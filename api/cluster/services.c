@@ -230,7 +230,7 @@ int api_service_create_read(struct api_req *r, struct service_spec *spec,
 	int rc = check_arg(r, &ret->check);
 
 	ret->op = CONTROL_SERVICE_CREATE;
-	ret->client_run = *http_req_mark(r->http);
+	ret->update.client_run = *http_req_mark(r->http);
 	ret->caller = &r->caller;
 	ret->service = spec;
 	if (rc == 0)
@@ -261,12 +261,12 @@ static int rollback_arg(struct api_req *r, struct control_request *ret)
 {
 	const char *text = str_or_empty(http_req_arg(r->http, "rollback"));
 
-	ret->restore_secrets = query_bool(r->query, "restore-secrets", false);
-	ret->to_good = strcmp(text, "good") == 0;
-	ret->rollback = ret->to_good || strcmp(text, "previous") == 0;
+	ret->update.restore_secrets = query_bool(r->query, "restore-secrets", false);
+	ret->update.to_good = strcmp(text, "good") == 0;
+	ret->update.rollback = ret->update.to_good || strcmp(text, "previous") == 0;
 	if (strspn(text, "0123456789") == strlen(text) && strlen(text) <= 18)
-		ret->to_version = strtoull(text, NULL, 10);
-	if (!*text || ret->rollback || ret->to_version || strcmp(text, "none") == 0)
+		ret->update.to_version = strtoull(text, NULL, 10);
+	if (!*text || ret->update.rollback || ret->update.to_version || strcmp(text, "none") == 0)
 		return 0;
 	return err_set(&r->err, -EINVAL,
 		       "unrecognized rollback option %.60s: it must be previous, good or a "
@@ -282,9 +282,9 @@ static int registry_arg(struct api_req *r, struct control_request *ret)
 {
 	const char *text = http_req_arg(r->http, "registryAuthFrom");
 
-	ret->auth_before = text && strcmp(text, "previous-spec") == 0;
-	ret->force = text && strcmp(text, "spec") == 0;
-	if (!text || !*text || ret->auth_before || ret->force)
+	ret->update.auth_before = text && strcmp(text, "previous-spec") == 0;
+	ret->edits_stored = text && strcmp(text, "spec") == 0;
+	if (!text || !*text || ret->update.auth_before || ret->edits_stored)
 		return 0;
 	return err_set(&r->err, -EINVAL,
 		       "unsupported registryAuthFrom %.60s: it must be spec or previous-spec",
@@ -299,14 +299,14 @@ int api_service_update_read(struct api_req *r, struct service_spec *spec,
 	const struct object *stored;
 
 	ret->op = CONTROL_SERVICE_UPDATE;
-	ret->client_run = *http_req_mark(r->http);
+	ret->update.client_run = *http_req_mark(r->http);
 	ret->caller = &r->caller;
 	ret->id = (char *)(uintptr_t)r->vars[0];
-	ret->no_rerun = !query_bool(r->query, "rerun", true);
+	ret->update.no_rerun = !query_bool(r->query, "rerun", true);
 	if (rollback_arg(r, ret) < 0 || registry_arg(r, ret) < 0 || check_arg(r, &ret->check) < 0 ||
 	    api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;
-	if (ret->to_version || ret->rollback)
+	if (ret->update.to_version || ret->update.rollback)
 		return 0;
 	ret->service = spec;
 	if (spec_read(r, spec) < 0)
@@ -345,7 +345,7 @@ static void service_update(struct api_req *r)
 
 	if (rollback_arg(r, &request) < 0)
 		api_reply_error(r, &r->err);
-	else if (request.rollback || request.to_version)
+	else if (request.update.rollback || request.update.to_version)
 		api_manager_read(r, service_rollback_ready);
 	else
 		service_update_send(r);

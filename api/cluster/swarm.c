@@ -224,7 +224,7 @@ static void empty_values_read(const struct api_req *r, const struct cluster *c,
 	json_auto_t *body = json_loadb(buf_text(r->body), r->body->len, 0, NULL);
 	struct cluster_spec *s = ret->cluster;
 
-	ret->clear_labels =
+	ret->swarm.clear_labels =
 		c->spec.labels.n && !s->labels.n && json_is_object(member_of(body, "Labels"));
 	if (setting_is_zero(body, "Raft", "SnapshotInterval"))
 		s->raft.snapshot_interval = RAFT_INTERVAL_DEFAULT;
@@ -238,8 +238,8 @@ static void empty_values_read(const struct api_req *r, const struct cluster *c,
 
 static int update_parse(struct api_req *r, const struct cluster *c, struct control_request *ret)
 {
-	ret->rotate_worker_token = query_bool(r->query, "rotateWorkerToken", false);
-	ret->rotate_manager_token = query_bool(r->query, "rotateManagerToken", false);
+	ret->swarm.rotate_worker_token = query_bool(r->query, "rotateWorkerToken", false);
+	ret->swarm.rotate_manager_token = query_bool(r->query, "rotateManagerToken", false);
 	if (api_version_arg(r, &ret->version, &r->err) < 0)
 		return r->err.code;
 	if (api_req_read(r, &cluster_spec_table, ret->cluster, &r->err) < 0 ||
@@ -252,9 +252,10 @@ static int update_parse(struct api_req *r, const struct cluster *c, struct contr
 	else if (!ret->cluster->ca.external && spec_is_complete(ret->cluster))
 		ret->cluster->ca.external = xstrdup("[]");
 	empty_values_read(r, c, ret);
-	if (ret->rotate_worker_token && token_make(c, &ret->worker_token, &r->err) < 0)
+	if (ret->swarm.rotate_worker_token && token_make(c, &ret->swarm.worker_token, &r->err) < 0)
 		return r->err.code;
-	return ret->rotate_manager_token ? token_make(c, &ret->manager_token, &r->err) : 0;
+	return ret->swarm.rotate_manager_token ? token_make(c, &ret->swarm.manager_token, &r->err)
+					       : 0;
 }
 
 /* An update that waits for its change of the CA to be prepared. */
@@ -288,7 +289,7 @@ static void update_prepared(void *arg, const struct ca_change *change, const str
 	struct control_request *request = TAKE_PTR(w->request); /* api_control() frees `w` */
 
 	w->update = NULL;
-	request->ca = table_dup(&ca_change_table, change);
+	request->swarm.ca = table_dup(&ca_change_table, change);
 	if (change)
 		api_control(w->r, request, 200, NULL);
 	else

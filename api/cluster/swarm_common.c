@@ -186,7 +186,7 @@ static void ports_note(struct call_wait *w, const struct store *store,
 	if ((request->op != CONTROL_SERVICE_CREATE && request->op != CONTROL_SERVICE_UPDATE) ||
 	    !spec || !spec->endpoint || !swarm->engine || !engine_has_firewall(swarm->engine))
 		return;
-	if (request->force &&
+	if (request->edits_stored &&
 	    access_resolve(w->r->token, store, KIND_SERVICE, request->id, &o, NULL) == 0) {
 		const struct endpoint_spec *old = ((const struct service *)o)->spec.endpoint;
 

@@ -55,10 +55,10 @@ int api_autolock_update_read(struct api_req *r, const struct cluster *c,
 	if (!stated.encryption.auto_lock)
 		ret->cluster->encryption.auto_lock = c->spec.encryption.auto_lock;
 	table_done(&stated_spec_table, &stated);
-	ret->rotate_unlock_key = query_bool(r->query, "rotateManagerUnlockKey", false);
+	ret->swarm.rotate_unlock_key = query_bool(r->query, "rotateManagerUnlockKey", false);
 	if (ret->cluster->encryption.auto_lock) {
-		ret->unlock_key = (struct bytes){secret_new(UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
-		random_bytes(ret->unlock_key.p, UNLOCK_KEY_LEN);
+		ret->swarm.unlock_key = (struct bytes){secret_new(UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
+		random_bytes(ret->swarm.unlock_key.p, UNLOCK_KEY_LEN);
 	}
 	return 0;
 }

@@ -285,7 +285,7 @@ static void change_send(void *arg, int status, const struct control_answer *answ
 	const struct control_request request = {.op = c->op,
 						.stack = &c->request,
 						.check = (uint64_t)c->check,
-						.restore_secrets =
+						.update.restore_secrets =
 							flag_read(r, "restore-secrets", false),
 						.caller = &r->caller};
 	struct manager *m = api_pending_end(r, status, e) ? api_manager(r) : NULL;
@@ -521,7 +521,7 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 			r, m,
 			&(struct control_request){.op = c->op,
 						  .stack = &c->request,
-						  .restore_secrets =
+						  .update.restore_secrets =
 							  flag_read(r, "restore-secrets", false)},
 			rollback_submit);
 }

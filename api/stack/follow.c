@@ -213,8 +213,9 @@ static void follow_send(struct api_req *r, struct manager *m, enum control_op op
 			       "stack %s is not polled, because %s; run `shoal stack resume %s`",
 			       f->o.id, f->suspended, f->o.id);
 	else
-		api_control(r, &(struct control_request){.op = op, .id = f->o.id, .force = polls},
-			    status, NULL);
+		api_control(
+			r, &(struct control_request){.op = op, .id = f->o.id, .starts_poll = polls},
+			status, NULL);
 }
 
 static void follow_remove_ready(struct api_req *r, struct manager *m)

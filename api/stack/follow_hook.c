@@ -52,7 +52,7 @@ static ssize_t hook_piece(struct http_req *req, const void *p, size_t len, const
 	struct api_req *r = data;
 	struct hook *h = api_req_state(r);
 	const struct control_request poll = {
-		.op = CONTROL_FOLLOW_POLL, .id = (char *)r->vars[0], .force = true};
+		.op = CONTROL_FOLLOW_POLL, .id = (char *)r->vars[0], .starts_poll = true};
 
 	h->received += len;
 	if (h->received > LIMIT_FOLLOW_HOOK_BODY) {

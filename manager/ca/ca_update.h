@@ -11,7 +11,7 @@
 
 struct ca_update;
 
-/* Receives the change for control_request.ca, which is valid during the call, or NULL and `e`. */
+/* Receives the change for control_swarm.ca, which is valid during the call, or NULL and `e`. */
 typedef void (*ca_updated)(void *arg, const struct ca_change *change, const struct err *e);
 
 /*

@@ -1,10 +1,14 @@
 /*
  * Requests that change the cluster.
  *
- * Each request has a builder: a pure function that turns the request and a view of the store into
- * changes and a response, or into a user-facing error. The proposer supplies the time and new IDs.
- * The leader runs the builder when the request reaches the head of its queue. A follower serialises
- * the request with its table and forwards it to the leader.
+ * Only the leader writes to the store. Every other part of Shoal describes the change that it wants
+ * as a *request*, which a follower serialises with its table and forwards to the leader.
+ *
+ * A request names an *operation*, and each operation has a row in operations.def. The row says who
+ * may request it, how it is audited, and which *builder* performs it. A builder is a pure function
+ * that turns the request and a view of the store into changes and a response, or into a user-facing
+ * error. The leader runs it when the request reaches the head of its queue, and supplies the time
+ * and new IDs.
  */
 #pragma once
 
@@ -15,188 +19,142 @@
 #include "model/swarm/secret.h"
 #include "model/wire/session.h"
 
-/* These numbers are sent between managers. Never reuse one that has been released. */
 enum control_op {
 	CONTROL_NONE = 0,
-	CONTROL_SERVICE_CREATE = 1,
-	CONTROL_SERVICE_UPDATE = 2,
-	CONTROL_SERVICE_REMOVE = 3,
-	CONTROL_NODE_UPDATE = 4,
-	CONTROL_NODE_REMOVE = 5,
-	CONTROL_NETWORK_CREATE = 6,
-	CONTROL_NETWORK_REMOVE = 7,
-	CONTROL_CLUSTER_UPDATE = 8,
-	CONTROL_NODE_JOIN = 9,        /* creates the node object of a joining node */
-	CONTROL_TASK_STATUS = 10,     /* task status reports from one agent */
-	CONTROL_NODE_SEEN = 11,       /* an agent opened a session, or its host changed */
-	CONTROL_NODES_LOST = 12,      /* these nodes missed their heartbeat deadline */
-	CONTROL_NODES_ALIVE = 13,     /* heartbeats seen by a follower; no write */
-	CONTROL_TASKS_ORPHANED = 14,  /* orphans the tasks of nodes that have been down for a day */
-	CONTROL_BARRIER = 15,         /* no write; returns the version that a read must wait for */
-	CONTROL_NODE_LEAVE = 16,      /* a manager that is leaving gives up its role */
-	CONTROL_NODES_SUSPECTED = 17, /* these nodes may be down: stop scheduling on them */
-	CONTROL_SECRET_CREATE = 18,   /* these three also handle configs; see `kind` */
-	CONTROL_SECRET_UPDATE = 19,
-	CONTROL_SECRET_REMOVE = 20,
-	CONTROL_SERVICE_REBALANCE = 21,
-	CONTROL_PLAN_CHECK = 22, /* no write; checks that a plan is still valid */
-	/*
-	 * No write. Delivers `loads` to the autoscaler or, if `id` is set, returns that service's
-	 * autoscaling status.
-	 */
-	CONTROL_TASKS_MEASURED = 24,
-	CONTROL_NODE_LEFT = 30,          /* an agent left deliberately and stopped its tasks */
-	CONTROL_NODE_CERTIFY = 34,       /* a node is about to get a certificate for a new key */
-	CONTROL_NODE_REGISTRATIONS = 40, /* all those that node `id` requests */
-	CONTROL_WEBHOOK_SET = 45,
-	CONTROL_WEBHOOK_REMOVE = 46,
-	CONTROL_WEBHOOK_RESULT = 47, /* the outcome of a delivery to webhook `id` */
-	CONTROL_IMAGE_PIN = 50,      /* the leader has resolved the tag of template `id` */
-	CONTROL_TOKEN_CREATE = 51,
-	CONTROL_TOKEN_REMOVE = 52,
-	CONTROL_API_CA_CREATE = 53, /* succeeds without a change if there is one already */
-	CONTROL_AUDIT_APPEND = 54,  /* records of requests that were not writes to the store */
-	CONTROL_SERVICE_BIND = 55,
-	CONTROL_SERVICE_PROMOTE = 56,
-	CONTROL_TOKEN_UPDATE = 57,
-	CONTROL_TOKENS_USED = 58, /* the tokens in `ids` have just been used */
-	CONTROL_QUOTA_SET = 66,   /* `version` is that of the stored quota, or 0 for any */
-	CONTROL_QUOTA_REMOVE = 67,
-	CONTROL_SERVICE_RUN = 70,
-	/* These three report a refusal in control_answer.stack, and then change nothing. */
-	CONTROL_STACK_APPLY = 71,
-	CONTROL_STACK_ROLLBACK = 72,
-	CONTROL_STACK_REMOVE = 73,
-	CONTROL_PROXY_SET = 74,    /* `version` is that of the stored settings, or 0 without any */
-	CONTROL_STACK_DISARM = 75, /* ends the guard of record `id` at `version`; `target` is why */
-	CONTROL_TAGS_CHECK = 76,   /* no write; resolves the tags of the templates in `ids` */
-	CONTROL_OIDC_SET = 90,
-	CONTROL_OIDC_REMOVE = 91,
-	CONTROL_OIDC_EXCHANGE = 92, /* creates a token of rule `id`, with the hash in `token` */
-	CONTROL_OIDC_COLLECT = 93,  /* deletes the exchanged tokens that have expired */
-	CONTROL_SLOT_MOVE = 100,    /* these five are for `slot` of service `id` */
-	CONTROL_SLOT_RESTORE = 101,
-	CONTROL_SLOT_FAILOVER = 102,
-	CONTROL_SLOT_BACKUP = 103, /* slot 0 means all */
-	CONTROL_SLOT_CANCEL = 104,
-	CONTROL_VOLUME_RESULTS = 105, /* from node `id` */
-	CONTROL_REPOSITORY_SET = 106,
-	CONTROL_REPOSITORY_REMOVE = 107,
-	CONTROL_REPOSITORY_RESULT = 108, /* the runs in `repository` whose `ended` is set */
-	CONTROL_REPOSITORY_PASSWORD = 109,
-	CONTROL_FOLLOW_SET = 110, /* these five are for stack `id` */
-	CONTROL_FOLLOW_REMOVE = 111,
-	CONTROL_FOLLOW_RESUME = 112,
-	CONTROL_FOLLOW_RESULT = 113,  /* a failed commit or the fault in `follow`, at `version` */
-	CONTROL_FOLLOW_POLL = 114,    /* no write; returns `polls`, and starts one if `force` */
-	CONTROL_IMAGE_FOLLOW = 115,   /* replaces `follow` of service `id`, at exactly `version` */
-	CONTROL_FOLLOW_UPDATE = 116,  /* applies `follow_update` to stack `id` */
-	CONTROL_FOLLOW_RETRY = 117,   /* deploys the latest commit of stack `id` again */
-	CONTROL_SLOT_VERIFY = 130,    /* as SLOT_RESTORE; `force`: the user chose `snapshot` */
-	CONTROL_PERSON_REMOVE = 140,  /* signs out the person whom `id` names, and keeps them out */
-	CONTROL_PERSON_READMIT = 141, /* lets that person sign in again */
-	CONTROL_TOKENS_CONFIRM = 142, /* accepts the tokens and OIDC rules of a restored state */
-	CONTROL_ENCRYPTION_TEST = 160, /* these four are in control_encryption.h */
-	CONTROL_ENCRYPTION_ABORT = 161,
-	CONTROL_ENCRYPTION_ON = 162,
-	CONTROL_ENCRYPTION_OFF = 163,
-	CONTROL_DNS_ZONE_RESULT = 170, /* stores `dns_zone` for the zone named `id`; NULL deletes */
-	CONTROL_DNS_ZONE_SYNC = 171,   /* has the leader synchronize the zone named `id` now */
-	CONTROL_OP_MAX
+#define OPERATION(op, number, ...) op = (number),
+#define LEADER_QUERY OPERATION
+#include "manager/control/operations.def"
+	CONTROL_OP_MAX = 200 /* above every number */
 };
 
 /* The order in which a drain replaces tasks. See node.drain_starts_first. */
 enum drain_order { DRAIN_ORDER_UNCHANGED, DRAIN_ORDER_SERVICE, DRAIN_ORDER_START_FIRST };
 
-struct control_request {
-	uint32_t op;
-	char *id;         /* the object's full ID, unique ID prefix or name */
-	uint64_t version; /* for updates: the Version.Index that the client read */
-	struct service_spec *service;
-	struct node_spec *node;
-	struct network_spec *network;
-	struct cluster_spec *cluster;
-	/*
-	 * NODE_REMOVE: even if the node is a manager or is not down. SLOT_RESTORE: although the
-	 * repository has a newer snapshot.
-	 */
-	bool force;
-	bool rotate_worker_token; /* CLUSTER_UPDATE */
-	bool rotate_manager_token;
-	bool clear_labels;  /* CLUSTER_UPDATE: `cluster` has none, and the stored ones go */
-	char *worker_token; /* the new tokens, generated by the sender */
-	char *manager_token;
-	struct node *new_node;                  /* NODE_JOIN */
-	LIST_OF(struct session_report) reports; /* TASK_STATUS; `id` is the node */
-	struct node_description *description;   /* NODE_SEEN */
-	char *addr;                             /* NODE_SEEN: source address of the session */
-	char *data_addr;                        /* NODE_SEEN: data path address */
-	char *manager_addr;    /* NODE_SEEN: address on which its manager listens */
-	char *csr;             /* NODE_CERTIFY; PEM */
-	uint64_t raft_id;      /* NODE_CERTIFY: the Raft ID to use if the node has no valid log */
-	uint64_t held_raft_id; /* NODE_CERTIFY: Raft ID of the node's existing log, or 0 */
-	struct bytes held_key; /* NODE_CERTIFY, NODE_SEEN: SHA-256 of the node's current key */
-	struct strs ids;       /* nodes, for NODES_x and TASKS_ORPHANED; services, for PLAN_CHECK */
-	bool rollback;         /* SERVICE_UPDATE: restore the previous spec and ignore `service` */
-	bool auth_before; /* SERVICE_UPDATE: default to the previous spec's registry credentials */
-	uint64_t client_run; /* SERVICE_CREATE, SERVICE_UPDATE: see struct service */
-	bool no_rerun;       /* SERVICE_UPDATE: do not rerun a job whose template is unchanged */
-	struct one_off_request *one_off; /* SERVICE_RUN */
-	struct secret_spec *secret;      /* SECRET_x */
-	uint32_t kind;                   /* SECRET_x: KIND_SECRET or KIND_CONFIG */
-	uint64_t check; /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's check index */
-	bool stop;      /* SERVICE_REBALANCE: stop the rebalance in progress */
-	struct registration_requests requests; /* NODE_REGISTRATIONS */
-	LIST_OF(struct task_load) loads;       /* TASKS_MEASURED */
+/* How SERVICE_UPDATE treats the stored service. */
+struct control_update {
+	bool rollback;        /* restores the previous spec, and ignores the request's `service` */
+	bool to_good;         /* with `rollback`: skips versions that have not succeeded */
+	uint64_t to_version;  /* without `service`: the version to return to */
+	bool restore_secrets; /* a rollback, also of a stack, uses the version's values of secrets
+			       */
+	bool auth_before;     /* the registry credentials default to those of the previous spec */
+	bool no_rerun;        /* a job whose template is unchanged does not run again */
+	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
+	uint64_t client_run;  /* also for SERVICE_CREATE; see struct service */
+};
+
+/* What CLUSTER_UPDATE changes besides the spec. Builders are pure, so the sender makes the keys. */
+struct control_swarm {
+	bool rotate_worker_token, rotate_manager_token, rotate_unlock_key;
+	char *worker_token, *manager_token;
+	struct bytes unlock_key; /* is used if autolock needs a new key */
+	struct ca_change *ca;    /* is set if the spec changes the swarm's CA */
+	bool clear_labels;       /* the spec has no labels, and the stored ones go */
+};
+
+/* What NODE_SEEN has learned from a session. */
+struct control_seen {
+	struct node_description *description;
+	uint64_t host;      /* with a description: the host's identity (struct stream_machine) */
+	char *addr;         /* the session's source address */
+	char *data_addr;    /* the node's data path address */
+	char *manager_addr; /* the address on which its manager listens */
+};
+
+/* The identity that a node has, and the one that it requests with NODE_CERTIFY. */
+struct control_identity {
+	struct bytes held_key; /* SHA-256 of its current key; also for NODE_SEEN */
+	uint64_t held_raft_id; /* of its existing log, or 0 */
+	char *csr;             /* PEM */
+	uint64_t raft_id;      /* the Raft ID to use if the node has no valid log */
+};
+
+/* Further nodes of NODES_ALIVE and NODES_LOST. */
+struct control_liveness {
 	/*
 	 * NODES_ALIVE, as seen by manager `id`: hosts that do not respond, hosts that have only
 	 * just stopped responding, and manager hosts that do respond.
 	 */
 	struct strs silent, suspected, present;
-	bool overloaded;      /* NODES_ALIVE: manager `id` is too busy to hear its agents in time */
-	struct strs deferred; /* NODES_LOST: more lost nodes, which keep their tasks for now */
+	bool overloaded;      /* NODES_ALIVE: that manager is too busy to hear its agents in time */
+	struct strs deferred; /* NODES_LOST: lost nodes that keep their tasks for now */
 	struct strs released; /* NODES_LOST: deferred nodes whose tasks are now to be replaced */
-	/* NODE_SEEN with a description: the host's identity (struct stream_machine) */
-	uint64_t host;
-	/*
-	 * IMAGE_PIN. If `version` is set, it is the template's image_check, and NULL here means
-	 * that the tag has not moved.
-	 */
-	struct image_pin *image;
-	struct caller *caller;      /* the API client; NULL for the swarm's own requests */
-	struct access_token *token; /* TOKEN_CREATE; its `expires` is a lifetime */
-	struct api_ca *api_ca;      /* API_CA_CREATE */
-	struct webhook *webhook;    /* WEBHOOK_SET, WEBHOOK_RESULT */
-	LIST_OF(struct audit_record) records; /* AUDIT_APPEND */
-	/* CLUSTER_UPDATE: a fresh key from the sender, used if autolock needs a new one */
-	struct bytes unlock_key;
-	bool rotate_unlock_key;
-	struct ca_change *ca; /* CLUSTER_UPDATE: set if the spec changes the swarm's CA */
-	uint64_t slot;        /* SERVICE_BIND, SLOT_x */
+};
+
+/* The data that SLOT_RESTORE installs, or that SLOT_VERIFY checks. */
+struct control_restore {
+	char *snapshot;                /* restic's full ID */
+	int64_t taken;                 /* the snapshot's time */
+	uint64_t sequence;             /* its number */
+	struct restore_source *source; /* its tags */
+	bool foreign;                  /* the user has named that source */
+	char *kept;                    /* a kept volume, in place of a snapshot */
+};
+
+/* A request sets only the members that its operation reads. */
+struct control_request {
+	uint32_t op;
+	struct caller *caller; /* the API client; NULL for the swarm's own requests */
+
+	/* What the request is about. */
+	char *id;         /* the object's full ID, unique ID prefix or name */
+	uint64_t version; /* for updates: the Version.Index that the client read */
+	struct strs ids;  /* for an operation on several objects */
+	uint32_t kind;    /* SECRET_x: KIND_SECRET or KIND_CONFIG */
+	uint64_t slot;    /* SERVICE_BIND, SLOT_x */
+	char *target;     /* SERVICE_BIND, SLOT_x: a node's ID, hostname or ID prefix */
+
+	/* Managers send one flag for all of these, and its operation decides what it means. */
+	union {
+		bool force; /* NODE_REMOVE, SLOT_MOVE, SLOT_FAILOVER: the user overrides a refusal
+			     */
+		/* SERVICE_UPDATE: `service` is the stored spec with a user's edits, not a new one.
+		 */
+		bool edits_stored;
+		bool accepts_older;   /* SLOT_RESTORE: although there is a newer snapshot */
+		bool snapshot_chosen; /* SLOT_VERIFY: the user has named the snapshot */
+		bool starts_poll;     /* FOLLOW_POLL */
+		bool replaces_ca;     /* API_CA_CREATE */
+	};
+	bool stop;            /* SERVICE_REBALANCE */
 	uint32_t drain_order; /* NODE_UPDATE: enum drain_order */
-	char *target;         /* SERVICE_BIND, SLOT_x: a node's ID, hostname or ID prefix */
-	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
-	bool to_good;         /* with `rollback`: skip versions that have not succeeded */
-	bool restore_secrets; /* a rollback, also of a stack: use the version's values of secrets */
-	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
-	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
-	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */
-	struct proxy_settings *proxy;  /* PROXY_SET; model/swarm/proxy.h */
-	struct quota_spec *quota;      /* QUOTA_SET; model/swarm/stack_record.h */
-	struct oidc_rule_spec *oidc;   /* OIDC_SET */
-	char *snapshot;                /* SLOT_RESTORE: restic's full ID */
-	int64_t taken;                 /* SLOT_RESTORE: the snapshot's time */
-	uint64_t sequence;             /* SLOT_RESTORE: its number */
-	char *kept;                    /* SLOT_RESTORE: a kept volume, in place of `snapshot` */
-	struct restore_source
-		*source; /* SLOT_RESTORE: the snapshot's tags; NULL if a manager is old */
-	bool foreign;    /* SLOT_RESTORE: the user has named that source */
-	struct volume_results *results;      /* VOLUME_RESULTS; model/wire/volume_order.h */
-	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */
-	struct stack_follow *follow;         /* FOLLOW_x; model/swarm/stack_follow.h */
-	struct follow_update *follow_update; /* FOLLOW_UPDATE; the same header */
-	struct image_follow *image_follow;   /* IMAGE_FOLLOW; model/swarm/image_follow.h */
-	struct dns_zone_status *dns_zone;    /* DNS_ZONE_RESULT; model/swarm/dns_zone.h */
+	uint64_t check;       /* SERVICE_CREATE, SERVICE_UPDATE, PLAN_CHECK: a plan's check index */
+	struct control_update update;
+	struct control_swarm swarm;
+	struct control_seen seen;
+	struct control_identity identity;
+	struct control_liveness liveness;
+	struct control_restore restore;
+
+	/* The object or the reports that the request carries. */
+	struct service_spec *service;
+	struct one_off_request *one_off;
+	/* If `version` is set, it is the template's image_check, and NULL means an unmoved tag. */
+	struct image_pin *image;
+	struct image_follow *image_follow;
+	struct stack_request *stack;
+	struct quota_spec *quota;
+	struct stack_follow *follow;
+	struct follow_update *follow_update;
+	struct network_spec *network;
+	struct secret_spec *secret;
+	struct node_spec *node;
+	struct node *new_node;
+	struct cluster_spec *cluster;
+	struct access_token *token; /* its `expires` is a lifetime */
+	struct token_edit *token_edit;
+	struct oidc_rule_spec *oidc;
+	struct api_ca *api_ca;
+	struct webhook *webhook;
+	struct proxy_settings *proxy;
+	struct dns_zone_status *dns_zone;
+	struct swarm_repository *repository;
+	struct volume_results *results;
+	struct registration_requests requests;
+	LIST_OF(struct session_report) reports;
+	LIST_OF(struct task_load) loads;
+	LIST_OF(struct audit_record) records;
+
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -237,6 +195,37 @@ struct control {
 	bool commit;       /* it deploys a commit of a followed branch */
 };
 
+typedef int control_builder(struct control *c, const struct control_request *r, struct err *e);
+
+/* A row of operations.def. */
+struct control_operation {
+	control_builder *build; /* NULL if the leader responds without a write */
+	/*
+	 * A token that is limited to stacks may request the operation for its objects of this kind.
+	 * KIND_NONE means that it needs an admin.
+	 */
+	enum object_kind scope;
+	/*
+	 * It leaves the service unchanged, but starts its tasks or runs its backup command. A
+	 * scoped token therefore needs the grants with which it could deploy the service.
+	 */
+	bool runs_tasks;
+	bool in_memory; /* it only updates the leader's memory, and does not wait for a leader */
+	struct {
+		enum object_kind kind; /* of the object that it changes */
+		int status;            /* of its success over HTTP; 0 if it is not audited */
+		const char *name, *config_name; /* of its route, for a caller that names none */
+	} audit;
+};
+
+/* Declares the builders. Only control_build() calls them. */
+#define OPERATION(op, number, builder, ...) control_builder builder;
+#define LEADER_QUERY(...)
+#include "manager/control/operations.def"
+
+/* Returns the operation's row, which is zeroed if this version does not know it. */
+const struct control_operation *control_operation(uint32_t op);
+
 /*
  * Appends the changes for one request to c->out, or nothing on error. Common errors are -EINVAL
  * (invalid spec), -ENOENT, -EEXIST (name in use), -ESTALE ("update out of sequence"), -EBUSY
@@ -268,57 +257,8 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 int control_recovery_dry_run(const struct store *s, const struct control_request *r, int64_t now_ns,
 			     struct control_answer *ret, struct err *e);
 
-/* The builders. Only control_build() calls them. */
-int control_service_create(struct control *c, const struct control_request *r, struct err *e);
-int control_service_update(struct control *c, const struct control_request *r, struct err *e);
-int control_service_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_service_run(struct control *c, const struct control_request *r, struct err *e);
-int control_image_pin(struct control *c, const struct control_request *r, struct err *e);
-int control_image_follow(struct control *c, const struct control_request *r, struct err *e);
-int control_plan_check(struct control *c, const struct control_request *r, struct err *e);
-int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
-int control_service_promote(struct control *c, const struct control_request *r, struct err *e);
-int control_service_bind(struct control *c, const struct control_request *r, struct err *e);
-int control_slot_move(struct control *c, const struct control_request *r, struct err *e);
-int control_slot_restore(struct control *c, const struct control_request *r, struct err *e);
-int control_slot_failover(struct control *c, const struct control_request *r, struct err *e);
-int control_slot_backup(struct control *c, const struct control_request *r, struct err *e);
-int control_slot_verify(struct control *c, const struct control_request *r, struct err *e);
-int control_slot_cancel(struct control *c, const struct control_request *r, struct err *e);
-int control_volume_results(struct control *c, const struct control_request *r, struct err *e);
-int control_repository_set(struct control *c, const struct control_request *r, struct err *e);
-int control_repository_password(struct control *c, const struct control_request *r, struct err *e);
-int control_repository_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_repository_result(struct control *c, const struct control_request *r, struct err *e);
-int control_node_update(struct control *c, const struct control_request *r, struct err *e);
-int control_node_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_node_leave(struct control *c, const struct control_request *r, struct err *e);
-int control_node_certify(struct control *c, const struct control_request *r, struct err *e);
-int control_node_join(struct control *c, const struct control_request *r, struct err *e);
-int control_network_create(struct control *c, const struct control_request *r, struct err *e);
-int control_network_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_node_registrations(struct control *c, const struct control_request *r, struct err *e);
-int control_task_status(struct control *c, const struct control_request *r, struct err *e);
-int control_node_seen(struct control *c, const struct control_request *r, struct err *e);
-int control_nodes_lost(struct control *c, const struct control_request *r, struct err *e);
-int control_nodes_suspected(struct control *c, const struct control_request *r, struct err *e);
 /* Orphans as many of the node's unfinished tasks as fit in the entry. */
 void control_node_orphan(struct control *c, const char *node, const char *why);
-int control_tasks_orphaned(struct control *c, const struct control_request *r, struct err *e);
-int control_node_left(struct control *c, const struct control_request *r, struct err *e);
-int control_secret_create(struct control *c, const struct control_request *r, struct err *e);
-int control_secret_update(struct control *c, const struct control_request *r, struct err *e);
-int control_secret_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_token_create(struct control *c, const struct control_request *r, struct err *e);
-int control_token_update(struct control *c, const struct control_request *r, struct err *e);
-int control_tokens_used(struct control *c, const struct control_request *r, struct err *e);
-int control_token_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e);
-int control_webhook_set(struct control *c, const struct control_request *r, struct err *e);
-int control_webhook_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_webhook_result(struct control *c, const struct control_request *r, struct err *e);
-int control_proxy_set(struct control *c, const struct control_request *r, struct err *e);
-int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
 /*
  * Validates a new service and adds it and its template to c->out. Takes `s`, even on error. `like`

@@ -54,44 +54,12 @@ static int caller_find(const struct store *s, const struct caller *caller, int64
 /* Returns the kind of object that the request is about, or KIND_NONE if it needs an admin. */
 static enum object_kind scoped_kind(const struct control_request *r)
 {
-	switch (r->op) {
-	case CONTROL_SERVICE_CREATE:
-	case CONTROL_SERVICE_UPDATE:
-	case CONTROL_SERVICE_REMOVE:
-	case CONTROL_SERVICE_RUN:
-	case CONTROL_SERVICE_REBALANCE:
-	case CONTROL_SERVICE_BIND:
-	case CONTROL_SERVICE_PROMOTE:
-	case CONTROL_SLOT_MOVE:
-	case CONTROL_SLOT_RESTORE:
-	case CONTROL_SLOT_FAILOVER:
-	case CONTROL_SLOT_BACKUP:
-	case CONTROL_SLOT_CANCEL:
-	case CONTROL_SLOT_VERIFY:
-	case CONTROL_PLAN_CHECK:
-		return KIND_SERVICE;
-	case CONTROL_NETWORK_CREATE:
-	case CONTROL_NETWORK_REMOVE:
-		return KIND_NETWORK;
-	case CONTROL_SECRET_CREATE:
-	case CONTROL_SECRET_UPDATE:
-	case CONTROL_SECRET_REMOVE:
-		return r->kind == KIND_SECRET   ? KIND_SECRET
-		       : r->kind == KIND_CONFIG ? KIND_CONFIG
-						: KIND_NONE;
-	case CONTROL_STACK_APPLY:
-	case CONTROL_STACK_ROLLBACK:
-	case CONTROL_STACK_REMOVE:
-		return r->stack ? KIND_STACK : KIND_NONE;
-	case CONTROL_FOLLOW_SET:
-	case CONTROL_FOLLOW_UPDATE:
-	case CONTROL_FOLLOW_RETRY:
-	case CONTROL_FOLLOW_REMOVE:
-	case CONTROL_FOLLOW_RESUME:
-		return KIND_STACK_FOLLOW;
-	default:
-		return KIND_NONE;
-	}
+	enum object_kind kind = control_operation(r->op)->scope;
+
+	if (kind == KIND_SECRET)
+		return r->kind == KIND_SECRET || r->kind == KIND_CONFIG ? (enum object_kind)r->kind
+									: KIND_NONE;
+	return kind == KIND_STACK && !r->stack ? KIND_NONE : kind;
 }
 
 /* Returns whether the request only revokes its caller's own token, which a rule has issued. */
@@ -141,16 +109,16 @@ int control_caller_check(const struct store *s, const struct control_request *r,
 static int service_update_precheck(const struct control *c, const struct control_request *r,
 				   const struct service *old, struct err *e)
 {
-	const struct service_spec *requested = r->rollback ? old->previous_spec : r->service;
+	const struct service_spec *requested = r->update.rollback ? old->previous_spec : r->service;
 	struct service_spec spec;
 
-	if (!requested || r->to_good || old->pending_delete)
+	if (!requested || r->update.to_good || old->pending_delete)
 		return 0;  /* the builder refuses it, or checks the version that it names */
 	spec = *requested; /* shallow copy */
 	spec.name = old->spec.name;
 	if (policy_service_check(c->token, c->view, &spec, e) == 0)
 		return 0;
-	return r->rollback ? err_wrap(e, "cannot roll back") : e->code;
+	return r->update.rollback ? err_wrap(e, "cannot roll back") : e->code;
 }
 
 /* Checks the service as if the token deployed it. Only a verification runs the command for it. */
@@ -190,10 +158,7 @@ static int request_precheck(const struct control *c, struct control_request *r, 
 	r->id = o->id;
 	if (r->op == CONTROL_SERVICE_UPDATE)
 		return service_update_precheck(c, r, (const struct service *)o, e);
-	/* These leave the service unchanged, but start its tasks or run its backup command. */
-	if (r->op == CONTROL_SLOT_MOVE || r->op == CONTROL_SLOT_RESTORE ||
-	    r->op == CONTROL_SLOT_FAILOVER || r->op == CONTROL_SLOT_BACKUP ||
-	    r->op == CONTROL_SLOT_VERIFY)
+	if (control_operation(r->op)->runs_tasks)
 		return slot_request_precheck(c, r, (const struct service *)o, e);
 	return 0;
 }
@@ -221,7 +186,7 @@ static int scoped_build(struct control *c, const struct control_request *r, cont
 	for (size_t i = first; rc == 0 && i < c->out->n; i++)
 		if (!is_bookkeeping(c, &c->out->v[i]))
 			rc = policy_change_check(c->token, c->view, &c->out->v[i],
-						 r->rollback || r->to_version, e);
+						 r->update.rollback || r->update.to_version, e);
 	return rc;
 }
 

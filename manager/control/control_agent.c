@@ -281,24 +281,25 @@ int control_node_seen(struct control *c, const struct control_request *r, struct
 	n = object_clone(&old->o);
 	n->status.state = NODE_READY;
 	str_set(&n->status.message, NULL);
-	if (r->addr) {
-		str_set(&n->status.addr, r->addr);
-		str_set(&n->data_addr, str_is_set(r->data_addr) ? r->data_addr : r->addr);
+	if (r->seen.addr) {
+		str_set(&n->status.addr, r->seen.addr);
+		str_set(&n->data_addr,
+			str_is_set(r->seen.data_addr) ? r->seen.data_addr : r->seen.addr);
 	}
 	tunnel_family_report(n, c->self ? store_node(c->view, c->self) : NULL);
 	/* Record a manager's new address, so that the other managers can find it. */
-	if (str_is_set(r->manager_addr) && n->manager && n->spec.role == ROLE_MANAGER)
-		str_set(&n->manager->addr, r->manager_addr);
-	if (r->description) {
-		description_take(&n->description, r->description);
+	if (str_is_set(r->seen.manager_addr) && n->manager && n->spec.role == ROLE_MANAGER)
+		str_set(&n->manager->addr, r->seen.manager_addr);
+	if (r->seen.description) {
+		description_take(&n->description, r->seen.description);
 		routes_filter(c->view, &n->description.routes);
 		control_node_volumes(c, n);
-		n->host = r->host;
+		n->host = r->seen.host;
 		n->foreign = false;
 	}
 	if (!n->number)
 		n->number = node_number_choose(c->view);
-	node_cert_shown(n, &r->held_key);
+	node_cert_shown(n, &r->identity.held_key);
 	if (table_equal(&node_table, old, n))
 		object_free(&n->o);
 	else
@@ -338,13 +339,13 @@ int control_nodes_lost(struct control *c, const struct control_request *r, struc
 	const struct node *n;
 
 	(void)e;
-	STRS_EACH (id, &r->released)
+	STRS_EACH (id, &r->liveness.released)
 		if ((n = store_node(c->view, id)) && node_is_deferred(&n->status))
 			node_lose(c, n, false);
 	STRS_EACH (id, &r->ids)
 		if ((n = store_node(c->view, id)) && n->status.state != NODE_DOWN)
 			node_lose(c, n, false);
-	STRS_EACH (id, &r->deferred)
+	STRS_EACH (id, &r->liveness.deferred)
 		if ((n = store_node(c->view, id)) && n->status.state != NODE_DOWN)
 			node_lose(c, n, true);
 	return 0;

@@ -25,65 +25,9 @@
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
-/* For each audited request: what it changes, the HTTP status of its success, and its route. */
-static const struct audited {
-	enum object_kind kind;
-	int status;
-	const char *operation, *config_operation; /* for a caller that names none */
-} audited[CONTROL_OP_MAX] = {
-	[CONTROL_SERVICE_CREATE] = {KIND_SERVICE, 201, "ServiceCreate", NULL},
-	[CONTROL_SERVICE_RUN] = {KIND_SERVICE, 201, "ServiceRun", NULL},
-	[CONTROL_SERVICE_UPDATE] = {KIND_SERVICE, 200, "ServiceUpdate", NULL},
-	[CONTROL_SERVICE_REMOVE] = {KIND_SERVICE, 200, "ServiceDelete", NULL},
-	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance", NULL},
-	[CONTROL_SERVICE_PROMOTE] = {KIND_SERVICE, 200, "ServicePromote", NULL},
-	[CONTROL_SERVICE_BIND] = {KIND_SERVICE, 200, "ServiceBind", NULL},
-	[CONTROL_SLOT_MOVE] = {KIND_SLOT_DATA, 200, "ServiceMove", NULL},
-	[CONTROL_SLOT_RESTORE] = {KIND_SLOT_DATA, 200, "ServiceRestore", NULL},
-	[CONTROL_SLOT_FAILOVER] = {KIND_SLOT_DATA, 200, "ServiceFailover", NULL},
-	[CONTROL_SLOT_BACKUP] = {KIND_SLOT_DATA, 200, "ServiceBackup", NULL},
-	[CONTROL_SLOT_CANCEL] = {KIND_SLOT_DATA, 200, "ServiceCancel", NULL},
-	[CONTROL_SLOT_VERIFY] = {KIND_SLOT_DATA, 200, "ServiceVerify", NULL},
-	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate", NULL},
-	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete", NULL},
-	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate", NULL},
-	[CONTROL_NETWORK_REMOVE] = {KIND_NETWORK, 204, "NetworkDelete", NULL},
-	[CONTROL_CLUSTER_UPDATE] = {KIND_CLUSTER, 200, "SwarmUpdate", NULL},
-	[CONTROL_ENCRYPTION_ON] = {KIND_CLUSTER, 200, "EncryptionEnable", NULL},
-	[CONTROL_ENCRYPTION_OFF] = {KIND_CLUSTER, 200, "EncryptionDisable", NULL},
-	[CONTROL_SECRET_CREATE] = {KIND_SECRET, 201, "SecretCreate", "ConfigCreate"},
-	[CONTROL_SECRET_UPDATE] = {KIND_SECRET, 200, "SecretUpdate", "ConfigUpdate"},
-	[CONTROL_SECRET_REMOVE] = {KIND_SECRET, 204, "SecretDelete", "ConfigDelete"},
-	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate", NULL},
-	[CONTROL_TOKEN_UPDATE] = {KIND_TOKEN, 200, "TokenUpdate", NULL},
-	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
-	[CONTROL_PERSON_REMOVE] = {KIND_TOKEN, 200, "PersonDelete", NULL},
-	[CONTROL_PERSON_READMIT] = {KIND_TOKEN, 204, "PersonReadmit", NULL},
-	[CONTROL_TOKENS_CONFIRM] = {KIND_TOKEN, 204, "TokenConfirm", NULL},
-	[CONTROL_OIDC_SET] = {KIND_OIDC_RULE, 200, "OIDCRuleSet", NULL},
-	[CONTROL_OIDC_REMOVE] = {KIND_OIDC_RULE, 204, "OIDCRuleDelete", NULL},
-	[CONTROL_OIDC_EXCHANGE] = {KIND_TOKEN, 201, "OIDCExchange", NULL},
-	[CONTROL_WEBHOOK_SET] = {KIND_WEBHOOK, 204, "WebhookSet", NULL},
-	[CONTROL_WEBHOOK_REMOVE] = {KIND_WEBHOOK, 204, "WebhookDelete", NULL},
-	[CONTROL_REPOSITORY_SET] = {KIND_REPOSITORY, 200, "BackupEnable", NULL},
-	[CONTROL_REPOSITORY_PASSWORD] = {KIND_REPOSITORY, 200, "BackupPassword", NULL},
-	[CONTROL_REPOSITORY_REMOVE] = {KIND_REPOSITORY, 204, "BackupDisable", NULL},
-	[CONTROL_QUOTA_SET] = {KIND_QUOTA, 200, "QuotaSet", NULL},
-	[CONTROL_QUOTA_REMOVE] = {KIND_QUOTA, 204, "QuotaDelete", NULL},
-	[CONTROL_PROXY_SET] = {KIND_PROXY, 204, "ProxyUpdate", NULL},
-	[CONTROL_STACK_APPLY] = {KIND_STACK, 200, "StackDeploy", NULL},
-	[CONTROL_STACK_ROLLBACK] = {KIND_STACK, 200, "StackRollback", NULL},
-	[CONTROL_STACK_REMOVE] = {KIND_STACK, 200, "StackDelete", NULL},
-	[CONTROL_FOLLOW_SET] = {KIND_STACK_FOLLOW, 200, "FollowSet", NULL},
-	[CONTROL_FOLLOW_UPDATE] = {KIND_STACK_FOLLOW, 200, "FollowUpdate", NULL},
-	[CONTROL_FOLLOW_RETRY] = {KIND_STACK_FOLLOW, 202, "FollowRetry", NULL},
-	[CONTROL_FOLLOW_REMOVE] = {KIND_STACK_FOLLOW, 204, "FollowDelete", NULL},
-	[CONTROL_FOLLOW_RESUME] = {KIND_STACK_FOLLOW, 204, "FollowResume", NULL},
-};
-
 bool control_is_audited(uint32_t op)
 {
-	return op < CONTROL_OP_MAX && audited[op].status;
+	return control_operation(op)->audit.status;
 }
 
 /* Describing a change */
@@ -126,8 +70,8 @@ static void slot_describe(const struct control_request *r, const struct slot_dat
 	item_if(ret, !r->slot, "all slots");
 	if (r->slot)
 		(void)buf_addf(item(ret), "slot %" PRIu64, r->slot);
-	if (r->op == CONTROL_SLOT_VERIFY && r->snapshot)
-		(void)buf_addf(item(ret), "snapshot %s", r->snapshot);
+	if (r->op == CONTROL_SLOT_VERIFY && r->restore.snapshot)
+		(void)buf_addf(item(ret), "snapshot %s", r->restore.snapshot);
 	if (begins && d->operation->to)
 		(void)buf_addf(ret, " to node %s", d->operation->to);
 	if (begins && d->operation->snapshot)
@@ -150,9 +94,9 @@ static void node_describe(const struct node *old, const struct node *cur, struct
 static void cluster_describe(const struct control_request *r, const struct cluster *old,
 			     const struct cluster *cur, struct buf *ret)
 {
-	item_if(ret, r->rotate_worker_token, "rotate worker token");
-	item_if(ret, r->rotate_manager_token, "rotate manager token");
-	item_if(ret, r->rotate_unlock_key, "rotate unlock key");
+	item_if(ret, r->swarm.rotate_worker_token, "rotate worker token");
+	item_if(ret, r->swarm.rotate_manager_token, "rotate manager token");
+	item_if(ret, r->swarm.rotate_unlock_key, "rotate unlock key");
 	item_if(ret, !old->unlock_key.n != !cur->unlock_key.n,
 		cur->unlock_key.n ? "autolock on" : "autolock off");
 	item_if(ret,
@@ -243,9 +187,9 @@ static void stack_describe(const struct stack_request *r, const struct stack_res
 static void change_describe(const struct control_request *r, const void *old, const void *cur,
 			    struct buf *ret)
 {
-	item_if(ret, r->rollback || r->to_version, "rollback");
+	item_if(ret, r->update.rollback || r->update.to_version, "rollback");
 	item_if(ret, r->stop, "stop");
-	item_if(ret, r->force, "force");
+	item_if(ret, r->force, "force"); /* the record has one word for each meaning of the flag */
 	if (!cur)
 		return;
 	if (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_RUN ||
@@ -257,7 +201,7 @@ static void change_describe(const struct control_request *r, const void *old, co
 		(void)buf_addf(
 			item(ret), "slot %" PRIu64 " to node %s", r->slot,
 			str_or_empty(sticky_node(((const struct service *)cur)->sticky, r->slot)));
-	else if (audited[r->op].kind == KIND_SLOT_DATA)
+	else if (control_operation(r->op)->audit.kind == KIND_SLOT_DATA)
 		slot_describe(r, cur, ret);
 	else if (r->op == CONTROL_NODE_UPDATE && old)
 		node_describe(old, cur, ret);
@@ -275,7 +219,7 @@ static void change_describe(const struct control_request *r, const void *old, co
 static const struct change *change_find(const struct control *c, const struct control_request *r,
 					size_t from)
 {
-	enum object_kind kind = audited[r->op].kind;
+	enum object_kind kind = control_operation(r->op)->audit.kind;
 	const struct change *found = NULL;
 
 	if (kind == KIND_SECRET && r->kind == KIND_CONFIG)
@@ -452,6 +396,7 @@ static void members_record(struct recorder *x, const char *stack)
 
 bool control_audit(struct control *c, const struct control_request *r, size_t from)
 {
+	const struct control_operation *operation = control_operation(r->op);
 	const struct stack_result *stack = c->answer->stack;
 	static const struct caller swarm = {.kind = CALLER_SWARM};
 	const struct caller *caller = r->stack && r->stack->expired ? &swarm : r->caller;
@@ -461,14 +406,14 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 		return true; /* an unchanged stack needs no record */
 	if (!caller || !control_is_audited(r->op) || c->out->n == from)
 		return false;
-	x.common = (struct audit_record){.o = {.created = c->now_ns, .updated = c->now_ns},
-					 .caller = *caller,
-					 .status = stack && stack->created ? 201
-									   : audited[r->op].status};
+	x.common = (struct audit_record){
+		.o = {.created = c->now_ns, .updated = c->now_ns},
+		.caller = *caller,
+		.status = stack && stack->created ? 201 : operation->audit.status};
 	if (!caller->operation)
 		x.common.caller.operation =
-			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? audited[r->op].config_operation
-								   : audited[r->op].operation);
+			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? operation->audit.config_name
+								   : operation->audit.name);
 	if (stack && r->stack) {
 		auto_buf detail = BUF_INIT(LIMIT_ENTRY);
 

@@ -20,5 +20,3 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 void control_audit_defer(struct control *c, size_t first, bool keep_one, struct changes *ret);
 /* Adds up to LIMIT_AUDIT_BATCH of those records to a later entry, from index `from` on. */
 void control_audit_resume(struct control *c, const struct changes *deferred, size_t from);
-/* The builder of CONTROL_AUDIT_APPEND. */
-int control_audit_append(struct control *c, const struct control_request *r, struct err *e);

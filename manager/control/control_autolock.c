@@ -19,7 +19,7 @@ int control_autolock_update(struct control *c, const struct control_request *r,
 			    struct cluster *cluster, struct err *e)
 {
 	if (!cluster->spec.encryption.auto_lock) {
-		if (r->rotate_unlock_key)
+		if (r->swarm.rotate_unlock_key)
 			return err_set(
 				e, -EINVAL,
 				"cannot rotate the unlock key because autolock is not turned "
@@ -27,12 +27,12 @@ int control_autolock_update(struct control *c, const struct control_request *r,
 		key_clear(cluster);
 		return 0;
 	}
-	if (cluster->unlock_key.n && !r->rotate_unlock_key)
+	if (cluster->unlock_key.n && !r->swarm.rotate_unlock_key)
 		return 0;
-	if (r->unlock_key.n != UNLOCK_KEY_LEN)
+	if (r->swarm.unlock_key.n != UNLOCK_KEY_LEN)
 		return err_set(e, -EINVAL, "the request to turn on autolock has no unlock key");
 	key_clear(cluster);
 	cluster->unlock_key =
-		(struct bytes){secret_copy(r->unlock_key.p, UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
+		(struct bytes){secret_copy(r->swarm.unlock_key.p, UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};
 	return 0;
 }

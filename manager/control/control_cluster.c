@@ -100,16 +100,16 @@ static int cluster_ca_update(const struct control *c, const struct control_reque
 
 	if (!ca_settings_change_ca(&old->spec.ca, &r->cluster->ca))
 		return 0;
-	if (!r->ca || r->ca->base != old->o.version.index)
+	if (!r->swarm.ca || r->swarm.ca->base != old->o.version.index)
 		return err_set(
 			e, -ESTALE,
 			"rpc error: code = Unknown desc = update out of sequence: the manager "
 			"that received the request was behind the leader: try again");
-	key = &r->ca->root_key;
+	key = &r->swarm.ca->root_key;
 	secret_free(cluster->root_key.p, cluster->root_key.n);
 	cluster->root_key = (struct bytes){key->n ? secret_copy(key->p, key->n) : NULL, key->n};
 	table_free(&root_rotation_table, cluster->rotation);
-	cluster->rotation = table_dup(&root_rotation_table, r->ca->rotation);
+	cluster->rotation = table_dup(&root_rotation_table, r->swarm.ca->rotation);
 	return 0;
 }
 
@@ -143,7 +143,7 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 	cluster = object_clone(&old->o);
 	if (r->cluster)
 		rc = cluster_spec_update(cluster, r->cluster, e);
-	if (r->clear_labels)
+	if (r->swarm.clear_labels)
 		strmap_done(&cluster->spec.labels);
 	if (rc == 0 && r->cluster)
 		rc = cluster_ca_update(c, r, cluster, e);
@@ -162,10 +162,10 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 	/* certificates with the old lifetime still exist */
 	if (r->cluster)
 		cluster->cert_longest = cluster_cert_life(old);
-	if (r->rotate_worker_token)
-		str_set(&cluster->tokens.worker, r->worker_token);
-	if (r->rotate_manager_token)
-		str_set(&cluster->tokens.manager, r->manager_token);
+	if (r->swarm.rotate_worker_token)
+		str_set(&cluster->tokens.worker, r->swarm.worker_token);
+	if (r->swarm.rotate_manager_token)
+		str_set(&cluster->tokens.manager, r->swarm.manager_token);
 	changes_update(c->out, &old->o, &cluster->o, c->now_ns);
 	str_set(&c->answer->id, cluster->o.id);
 	return 0;

@@ -1,7 +1,7 @@
 /*
- * Writes the stored state of DNS zones. See control_dns_zone.h.
+ * The requests that write the stored state of DNS zones (model/swarm/dns_zone.h).
  */
-#include "manager/control/control_dns_zone.h"
+#include "manager/control/control.h"
 
 #include "model/swarm/certificate.h"
 #include "model/swarm/dns_zone.h"

@@ -1,7 +1,9 @@
 /*
- * The requests of the encryption switch. See control_encryption.h.
+ * The requests of the switch that encrypts all traffic between nodes.
+ *
+ * manager/member/encryption_switch.h describes their order.
  */
-#include "manager/control/control_encryption.h"
+#include "manager/control/control.h"
 
 #include "base/mem.h"
 #include "manager/rules/encryption_state.h"

@@ -5,13 +5,6 @@
 
 #include "manager/control/control.h"
 
-int control_follow_set(struct control *c, const struct control_request *r, struct err *e);
-int control_follow_update(struct control *c, const struct control_request *r, struct err *e);
-int control_follow_retry(struct control *c, const struct control_request *r, struct err *e);
-int control_follow_remove(struct control *c, const struct control_request *r, struct err *e);
-int control_follow_resume(struct control *c, const struct control_request *r, struct err *e);
-int control_follow_result(struct control *c, const struct control_request *r, struct err *e);
-
 /* Returns -ESTALE if the request deploys a commit for a follow object that has changed since. */
 int control_follow_current_check(const struct store *s, const struct stack_request *r,
 				 struct err *e);

@@ -70,8 +70,8 @@ void control_history_record(struct control *c, const struct control_request *r,
 	auto_free char *caller = f ? xstrdup(f->author) : version_caller(r->caller);
 	const struct version_cause cause = {.caller = caller,
 					    .now_ns = c->now_ns,
-					    .rollback = r->rollback || c->restored,
-					    .restores = r->to_version};
+					    .rollback = r->update.rollback || c->restored,
+					    .restores = r->update.to_version};
 
 	dead_owner_drop(c, s);
 	if (service_follow_request(old, s, r->caller, cause.rollback) && c->token &&
@@ -296,18 +296,18 @@ static int target_stage(struct control *c, struct service *s, struct control_req
 		(!was || !was->spec || service_version_specs_equal(was->spec, s->previous_spec));
 	bool has_failed = is_previous && was && (was->message || was->failure);
 
-	if (r->to_version)
-		return version_stage(c, s, r->to_version, e);
-	if ((r->to_good || has_failed) && service_good_stage(c->view, s)) {
-		r->to_version = s->deployment->good_version;
+	if (r->update.to_version)
+		return version_stage(c, s, r->update.to_version, e);
+	if ((r->update.to_good || has_failed) && service_good_stage(c->view, s)) {
+		r->update.to_version = s->deployment->good_version;
 		return 0;
 	}
 	if (!s->previous_spec)
 		return err_set(e, -EINVAL, "it does not have a previous spec");
-	if ((!r->to_good && !has_failed) ||
+	if ((!r->update.to_good && !has_failed) ||
 	    (is_previous &&
 	     (!was || version_has_served(s, was) || previous_shares_success(c->view, s)))) {
-		r->to_version = is_previous && was ? was->origin.number : 0;
+		r->update.to_version = is_previous && was ? was->origin.number : 0;
 		return 0;
 	}
 	if (was && version_has_served(s, was))
@@ -319,8 +319,8 @@ static int target_stage(struct control *c, struct service *s, struct control_req
 			       "it has no earlier good version to return to; to deploy another, "
 			       "name it from `shoal service history %s` with --to",
 			       s->spec.name);
-	r->to_version = good->origin.number;
-	return version_stage(c, s, r->to_version, e);
+	r->update.to_version = good->origin.number;
+	return version_stage(c, s, r->update.to_version, e);
 }
 
 /* Settles the secrets of the staged target. Fails if the rollback cannot do what `r` asks. */
@@ -330,13 +330,13 @@ static int secrets_stage(struct control *c, struct service *s, const struct cont
 	const char *lost = control_secret_lost(c->view, s->previous_spec);
 	auto_free char *to = NULL;
 
-	if (!(lost && r->restore_secrets) &&
-	    !(control_history_secrets_keep(c, s, r->restore_secrets, s->previous_spec) &&
+	if (!(lost && r->update.restore_secrets) &&
+	    !(control_history_secrets_keep(c, s, r->update.restore_secrets, s->previous_spec) &&
 	      service_version_specs_equal(s->previous_spec, &s->spec)))
 		return 0;
 	if (lost)
 		return err_set(e, -EINVAL, ROLLBACK_SECRET_LOST, lost);
-	to = r->to_version ? xasprintf("--to %" PRIu64 " ", r->to_version) : NULL;
+	to = r->update.to_version ? xasprintf("--to %" PRIu64 " ", r->update.to_version) : NULL;
 	return err_set(e, -EINVAL,
 		       ROLLBACK_ONLY_SECRETS "`shoal service rollback %s--restore-secrets %s`",
 		       str_or_empty(to), s->spec.name);
@@ -345,7 +345,7 @@ static int secrets_stage(struct control *c, struct service *s, const struct cont
 int control_history_stage(struct control *c, struct service *s, struct control_request *r,
 			  struct err *e)
 {
-	uint64_t named = r->to_version;
+	uint64_t named = r->update.to_version;
 	int rc = target_stage(c, s, r, e);
 
 	if (rc == 0 && !service_version_specs_equal(s->previous_spec, &s->spec))

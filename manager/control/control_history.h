@@ -19,8 +19,8 @@ void control_history_record(struct control *c, const struct control_request *r,
 			    const struct service *old, struct service *s, bool redeploys);
 /*
  * Makes the target of the rollback `r` the previous spec of `s`, if the caller may deploy it and
- * what it needs still exists. Sets r->to_version to its number, if that is known. On failure the
- * caller must discard `s`.
+ * what it needs still exists. Sets r->update.to_version to its number, if that is known. On failure
+ * the caller must discard `s`.
  *
  * Without a number, the target is the last good version other than the current one. Docker's
  * rollback takes the previous spec instead, unless the deployment of that has failed.

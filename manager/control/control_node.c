@@ -169,13 +169,13 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 
 	if (!old)
 		return err_set(e, -ENOENT, "node %s is not in the swarm", str_or_empty(r->id));
-	if (!str_is_set(r->csr))
+	if (!str_is_set(r->identity.csr))
 		return err_set(e, -EINVAL, "the certificate request of node %s is missing", r->id);
-	if (old->spec.role == ROLE_MANAGER && (!r->raft_id || !r->addr))
+	if (old->spec.role == ROLE_MANAGER && (!r->identity.raft_id || !r->seen.addr))
 		return err_set(e, -EAGAIN, "node %s was promoted to manager during the request",
 			       r->id);
 	n = object_clone(&old->o);
-	node_cert_next(n, r->csr, &r->held_key);
+	node_cert_next(n, r->identity.csr, &r->identity.held_key);
 	if (n->spec.role == ROLE_MANAGER) {
 		if (!n->manager)
 			n->manager = xcalloc(1, sizeof *n->manager);
@@ -183,9 +183,9 @@ int control_node_certify(struct control *c, const struct control_request *r, str
 		 * A member that lost its log must not vote under its old Raft ID, so it gets a new
 		 * one.
 		 */
-		if (!r->held_raft_id || n->manager->raft_id != r->held_raft_id)
-			n->manager->raft_id = r->raft_id;
-		str_set(&n->manager->addr, r->addr);
+		if (!r->identity.held_raft_id || n->manager->raft_id != r->identity.held_raft_id)
+			n->manager->raft_id = r->identity.raft_id;
+		str_set(&n->manager->addr, r->seen.addr);
 	}
 	changes_update(c->out, &old->o, &n->o, c->now_ns);
 	str_set(&c->answer->id, n->o.id);

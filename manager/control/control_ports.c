@@ -70,8 +70,8 @@ static bool is_edit(const struct control *c, const struct service *s,
 {
 	if (c->stack || c->restored)
 		return false;
-	return r->force || (!strmap_get(&r->service->labels, STACK_IMAGE_LABEL) &&
-			    task_specs_compatible(&s->spec.task, &r->service->task));
+	return r->edits_stored || (!strmap_get(&r->service->labels, STACK_IMAGE_LABEL) &&
+				   task_specs_compatible(&s->spec.task, &r->service->task));
 }
 
 static void kept_report(struct control *c, const struct service *s, const struct service_spec *spec,

@@ -196,7 +196,7 @@ bool control_protection_is_undone(const struct control *c, const struct service 
 	if (c->stack || !spec || !spec->task.container || !s->previous_spec ||
 	    !labels_are_weaker(&s->spec.labels, &spec->labels))
 		return false;
-	if (!r->auth_before &&
+	if (!r->update.auth_before &&
 	    (strmap_get(&spec->labels, STACK_IMAGE_LABEL) ||
 	     table_equal(&task_spec_table, &s->spec.task, &s->previous_spec->task)))
 		return false;
@@ -226,7 +226,7 @@ void control_protection_redeploy(struct control *c, const struct service *s,
 	auto_buf names = BUF_INIT(SIZE_MAX);
 	struct strmap labels = {0};
 
-	if ((!c->stack && (r->force || !strmap_get(&spec->labels, STACK_IMAGE_LABEL))) ||
+	if ((!c->stack && (r->edits_stored || !strmap_get(&spec->labels, STACK_IMAGE_LABEL))) ||
 	    !spec->task.container || !labels_are_weaker(&s->spec.labels, &spec->labels) ||
 	    !service_spec_can_protect(s, spec) ||
 	    service_sticky_mode(&(struct service){.spec = *spec, .facts = s->facts}) !=

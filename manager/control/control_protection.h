@@ -21,7 +21,8 @@ void control_protection_keep(const struct service *from, struct service_spec *to
 			     struct strs *warnings);
 /*
  * If the update `r` of `s` deploys a stack's file, gives `spec` the labels without which it would
- * be weaker. `r->force` marks an edit of the stored spec, whose labels are as the user wants them.
+ * be weaker. `r->edits_stored` marks an edit of the stored spec, whose labels are as the user wants
+ * them.
  */
 void control_protection_redeploy(struct control *c, const struct service *s,
 				 const struct control_request *r, struct service_spec *spec);

@@ -5,8 +5,6 @@
 
 #include "manager/control/control.h"
 
-int control_quota_set(struct control *c, const struct control_request *r, struct err *e);
-int control_quota_remove(struct control *c, const struct control_request *r, struct err *e);
 /* Checks the changes of a request, which begin at index `from`. Returns 0 or -EPERM. */
 int control_quota_admit(struct control *c, const struct control_request *r, size_t from,
 			struct err *e);

@@ -174,10 +174,10 @@ static void unrestored_paths_warn(const struct slot_request *x, bool departs)
 /* Returns the request's snapshot, as far as ownership depends on it. Its texts are borrowed. */
 static struct restic_snapshot source_snapshot(const struct control_request *r)
 {
-	return (struct restic_snapshot){.time = r->taken,
-					.swarm = r->source->swarm,
-					.stack = r->source->stack,
-					.life = r->source->life};
+	return (struct restic_snapshot){.time = r->restore.taken,
+					.swarm = r->restore.source->swarm,
+					.stack = r->restore.source->stack,
+					.life = r->restore.source->life};
 }
 
 /*
@@ -189,29 +189,29 @@ static int source_access_check(const struct slot_request *x, struct err *e)
 	struct restic_snapshot snapshot;
 	struct stack_tenure tenure;
 
-	if (x->r->foreign && !(x->r->source && x->r->source->service))
+	if (x->r->restore.foreign && !(x->r->restore.source && x->r->restore.source->service))
 		return err_set(e, -EINVAL, "the request lacks the snapshot's source");
-	if (!x->r->source)
+	if (!x->r->restore.source)
 		return 0;
 	snapshot = source_snapshot(x->r);
 	if (!token_sees_snapshot(x->c->view, x->c->token, &snapshot))
 		return err_set(e, -ENOENT, "no snapshot of volumes has the ID \"%s\"",
-			       x->r->snapshot);
+			       x->r->restore.snapshot);
 	tenure = stack_tenure_latest(x->c->view, x->d->stack);
-	if (!x->r->foreign && !access_is_scoped(x->c->token) &&
+	if (!x->r->restore.foreign && !access_is_scoped(x->c->token) &&
 	    swarm_is_in_lineage(x->c->view, snapshot.swarm) &&
 	    !stack_tenure_includes(&tenure, &snapshot))
 		WARN(x,
 		     "Snapshot %.8s is of an earlier stack %s, which was removed before one of the "
 		     "present tokens got that name. It may be another team's.",
-		     x->r->snapshot, x->d->stack);
+		     x->r->restore.snapshot, x->d->stack);
 	return 0;
 }
 
 static int snapshot_check(const struct slot_request *x, struct err *e)
 {
-	if (!str_is_set(x->r->snapshot) || strlen(x->r->snapshot) != ID_HOST_LEN ||
-	    strspn(x->r->snapshot, "0123456789abcdef") != ID_HOST_LEN)
+	if (!str_is_set(x->r->restore.snapshot) || strlen(x->r->restore.snapshot) != ID_HOST_LEN ||
+	    strspn(x->r->restore.snapshot, "0123456789abcdef") != ID_HOST_LEN)
 		return err_set(e, -EINVAL, "the request lacks the full ID of a snapshot");
 	return repository_need(x->c->view, e) < 0 ? e->code : source_access_check(x, e);
 }
@@ -219,7 +219,7 @@ static int snapshot_check(const struct slot_request *x, struct err *e)
 /* Refuses a snapshot that the node would refuse, before the user is warned of its restore. */
 static int source_fits(const struct slot_request *x, struct err *e)
 {
-	const struct restore_source *source = x->r->source;
+	const struct restore_source *source = x->r->restore.source;
 	const char *name = x->svc->spec.name;
 	CLEANUP(strmap_done) struct strmap volumes = {0};
 
@@ -229,14 +229,14 @@ static int source_fits(const struct slot_request *x, struct err *e)
 			e, -EINVAL,
 			"snapshot %.8s is of service %.100s; see `shoal backup ls %s`, or name "
 			"the source with --from",
-			x->r->snapshot, str_or_empty(source->service), name);
+			x->r->restore.snapshot, str_or_empty(source->service), name);
 	slot_operation_volumes(x->d, &volumes);
 	LIST_EACH (volume, &volumes)
 		if (!strs_has(&source->volumes, volume->key))
 			return err_set(e, -EINVAL,
 				       "snapshot %.8s lacks the volume %.200s; choose another with "
 				       "--snapshot, or name its source with --from",
-				       x->r->snapshot, volume->key);
+				       x->r->restore.snapshot, volume->key);
 	return 0;
 }
 
@@ -248,12 +248,13 @@ static int paths_choose(const struct slot_request *x, struct slot_operation *op,
 {
 	LIST_EACH (path, &x->d->paths)
 		if (op->foreign ? restore_source_pair(op->foreign, path->key) != NULL
-				: x->r->source && strs_has(&x->r->source->volumes, path->key))
+				: x->r->restore.source &&
+					  strs_has(&x->r->restore.source->volumes, path->key))
 			strs_add(&op->paths, path->key);
 	if (!op->paths.n && x->d->volumes.n == x->d->borrowed.n)
 		return err_set(e, -EINVAL,
 			       "snapshot %.8s lacks %.200s; choose another with --snapshot",
-			       x->r->snapshot, x->d->paths.v[0].key);
+			       x->r->restore.snapshot, x->d->paths.v[0].key);
 	if (!op->paths.n)
 		return 0;
 	if (op->to && target_check(x, store_node(x->c->view, op->to), e) < 0)
@@ -313,7 +314,7 @@ static int source_volumes_claim(const struct access_token *t, struct restore_sou
 static int foreign_build(struct slot_request *x, struct slot_operation *op, const char *node,
 			 struct err *e)
 {
-	struct restore_source source = *x->r->source; /* shallow copy */
+	struct restore_source source = *x->r->restore.source; /* shallow copy */
 	CLEANUP(strmap_done) struct strmap volumes = {0};
 	auto_buf names = BUF_INIT(SIZE_MAX);
 
@@ -353,30 +354,32 @@ static int kept_node_find(const struct slot_request *x, const struct node **ret,
 	if (str_is_set(x->r->target))
 		return control_node_resolve(x->c->view, x->r->target, ret, e);
 	for (store_walk_kind(&w, x->c->view, KIND_NODE); (n = store_walk_next(&w));) {
-		if (node_reports_volume(x->c->view, n, x->r->kept)) {
+		if (node_reports_volume(x->c->view, n, x->r->restore.kept)) {
 			*ret = n;
 			count++;
 		}
 	}
-	return count == 1 ? 0
-			  : err_set(e, -EINVAL,
-				    "%s reported volume %s; find it with `" VOLUME_KEPT_LIST
-				    "`, and name its node with --node",
-				    count ? "several nodes have" : "no node has", x->r->kept);
+	return count == 1
+		       ? 0
+		       : err_set(e, -EINVAL,
+				 "%s reported volume %s; find it with `" VOLUME_KEPT_LIST
+				 "`, and name its node with --node",
+				 count ? "several nodes have" : "no node has", x->r->restore.kept);
 }
 
 bool request_is_partial(const struct slot_request *x, uint64_t slot)
 {
-	const char *suffix = volume_kept_suffix(str_or_empty(x->r->kept));
+	const char *suffix = volume_kept_suffix(str_or_empty(x->r->restore.kept));
 	const struct store *s = x->c->view;
 	const struct node *n = NULL;
 	struct slot_data *d;
 	bool ret;
 
-	if (!x->r->kept)
+	if (!x->r->restore.kept)
 		return x->r->op == CONTROL_SLOT_BACKUP || x->r->op == CONTROL_SLOT_RESTORE ||
 		       x->r->op == CONTROL_SLOT_VERIFY;
-	if (!suffix || kept_node_find(x, &n, NULL) < 0 || !node_reports_volume(s, n, x->r->kept))
+	if (!suffix || kept_node_find(x, &n, NULL) < 0 ||
+	    !node_reports_volume(s, n, x->r->restore.kept))
 		return false;
 	d = slot_data_new(s, x->svc, slot, x->c->now_ns);
 	ret = d->borrowed.n > 0;
@@ -392,8 +395,9 @@ bool request_is_partial(const struct slot_request *x, uint64_t slot)
 /* Checks the request's kept volume, and sets `*to` to its node, which checks the owner. */
 static int kept_check(const struct slot_request *x, const char **to, struct err *e)
 {
-	const char *suffix = volume_kept_suffix(x->r->kept);
-	auto_free char *name = suffix ? xstrndup(x->r->kept, (size_t)(suffix - x->r->kept)) : NULL;
+	const char *suffix = volume_kept_suffix(x->r->restore.kept);
+	auto_free char *name =
+		suffix ? xstrndup(x->r->restore.kept, (size_t)(suffix - x->r->restore.kept)) : NULL;
 	const struct node *n = NULL;
 
 	if (!x->d->volumes.n)
@@ -402,7 +406,7 @@ static int kept_check(const struct slot_request *x, const char **to, struct err 
 		return err_set(e, -EINVAL,
 			       "\"%.200s\" is not a kept copy of one of its volumes, such as "
 			       "%.200s.diverged-TIME; see `" VOLUME_KEPT_LIST "`",
-			       x->r->kept, x->d->volumes.v[0].key);
+			       x->r->restore.kept, x->d->volumes.v[0].key);
 	if (kept_node_find(x, &n, e) < 0 || target_check(x, n, e) < 0)
 		return e->code;
 	*to = n->o.id;
@@ -416,25 +420,27 @@ static int restore_build(struct slot_request *x, struct err *e)
 	const char *to = NULL;
 	bool departs;
 
-	if ((!r->kept && snapshot_check(x, e) < 0) || slot_is_free(x, e) < 0 ||
-	    jobs_check(x, e) < 0 || (r->kept ? kept_check(x, &to, e) : target_find(x, &to, e)) < 0)
+	if ((!r->restore.kept && snapshot_check(x, e) < 0) || slot_is_free(x, e) < 0 ||
+	    jobs_check(x, e) < 0 ||
+	    (r->restore.kept ? kept_check(x, &to, e) : target_find(x, &to, e)) < 0)
 		return e->code;
 	departs = to ? !str_same(to, x->d->node)
 		     : target_check(x, store_node(x->c->view, str_or_empty(x->d->node)), NULL) < 0;
 	if (!departs && users_check(x, e) < 0)
 		return e->code;
 	op = slot_operation_begin(x->d, OPERATION_RESTORE, x->id, to, x->c->now_ns);
-	op->source = xstrdup(r->kept);
-	op->snapshot = r->kept ? NULL : xstrdup(r->snapshot);
-	op->taken = r->taken;
-	op->sequence = r->sequence;
-	op->older = r->force;
-	op->partial = r->kept && x->partial;
-	if (r->foreign && !r->kept && foreign_build(x, op, to || departs ? to : x->d->node, e) < 0)
+	op->source = xstrdup(r->restore.kept);
+	op->snapshot = r->restore.kept ? NULL : xstrdup(r->restore.snapshot);
+	op->taken = r->restore.taken;
+	op->sequence = r->restore.sequence;
+	op->older = r->accepts_older;
+	op->partial = r->restore.kept && x->partial;
+	if (r->restore.foreign && !r->restore.kept &&
+	    foreign_build(x, op, to || departs ? to : x->d->node, e) < 0)
 		return e->code;
-	if (!r->foreign && !r->kept && r->source && source_fits(x, e) < 0)
+	if (!r->restore.foreign && !r->restore.kept && r->restore.source && source_fits(x, e) < 0)
 		return e->code;
-	if (!r->kept && paths_choose(x, op, e) < 0)
+	if (!r->restore.kept && paths_choose(x, op, e) < 0)
 		return e->code;
 	recovery_warn(x);
 	unrestored_paths_warn(x, departs);
@@ -505,6 +511,6 @@ int control_recovery_dry_run(const struct store *s, const struct control_request
 	changes_init(&discarded);
 	rc = control_build(&c, r, e);
 	changes_done(&discarded);
-	str_set(&ret->id, r->snapshot);
+	str_set(&ret->id, r->restore.snapshot);
 	return rc;
 }

@@ -105,9 +105,9 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
 	if (c->restored)
-		(void)control_history_secrets_keep(c, NULL, r->restore_secrets, &s->spec);
+		(void)control_history_secrets_keep(c, NULL, r->update.restore_secrets, &s->spec);
 	s->link_local_by_label = true;
-	s->client_run = r->client_run;
+	s->client_run = r->update.client_run;
 	control_history_record(c, r, NULL, s, false);
 	return control_service_add(c, s, NULL, e);
 }
@@ -128,7 +128,7 @@ static const char *service_mode_name(const struct service_mode *m)
 static int service_update_check(const struct service *old, const struct control_request *r,
 				struct err *e)
 {
-	if (!r->service && !r->rollback && !r->to_version)
+	if (!r->service && !r->update.rollback && !r->update.to_version)
 		return err_set(e, -EINVAL, "the service's specification is missing");
 	if (old->pending_delete)
 		return err_set(e, -ENOENT, "service %s is being removed", old->spec.name);
@@ -144,9 +144,9 @@ static int service_update_check(const struct service *old, const struct control_
 			"has changed since it was read (version %" PRIu64 ", not %" PRIu64
 			"): read it again",
 			old->spec.name, old->o.version.index, r->version);
-	if (r->to_version || r->to_good)
+	if (r->update.to_version || r->update.to_good)
 		return 0;
-	if (r->rollback)
+	if (r->update.rollback)
 		return old->previous_spec
 			       ? 0
 			       : err_set(e, -EINVAL,
@@ -203,8 +203,9 @@ static void control_service_spec_change(struct control *c, struct service *s,
 					const struct service_spec *spec,
 					const struct control_request *r)
 {
-	bool resumes = service_is_paused(s) && (!r->no_rerun || r->resumes || c->restored);
-	bool runs = s->job && !schedule_is_set(spec) && !r->no_rerun;
+	bool resumes =
+		service_is_paused(s) && (!r->update.no_rerun || r->update.resumes || c->restored);
+	bool runs = s->job && !schedule_is_set(spec) && !r->update.no_rerun;
 	uint64_t template = s->template_version;
 	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* shallow copy */
 
@@ -213,7 +214,7 @@ static void control_service_spec_change(struct control *c, struct service *s,
 		return;
 	}
 	service_spec_change(s, spec, c->view, c->now_ns, c->out);
-	if (!s->job || !r->no_rerun || (s->template_version != template && !c->restored) ||
+	if (!s->job || !r->update.no_rerun || (s->template_version != template && !c->restored) ||
 	    !before.last_execution)
 		return;
 	s->job->iteration.index = before.iteration.index;
@@ -334,14 +335,14 @@ static int service_spec_update(struct control *c, struct service *s,
 	table_copy(&service_spec_table, &spec, r->service);
 	if (!spec.name)
 		str_set(&spec.name, s->spec.name);
-	control_image_keep(c, s, &spec, r->no_rerun);
-	auth_keep(c, s, r->auth_before, &spec);
-	if (r->client_run)
+	control_image_keep(c, s, &spec, r->update.no_rerun);
+	auth_keep(c, s, r->update.auth_before, &spec);
+	if (r->update.client_run)
 		control_relative_keep(&s->spec, &spec);
 	if (c->restored) {
 		control_history_scale_warn(c, s, &spec);
 		service_scale_keep(s, &spec);
-		(void)control_history_secrets_keep(c, s, r->restore_secrets, &spec);
+		(void)control_history_secrets_keep(c, s, r->update.restore_secrets, &spec);
 		service_sticky_keep(s, &spec);
 	}
 	if (c->restored || control_protection_is_undone(c, s, r))
@@ -377,7 +378,7 @@ static int service_spec_update(struct control *c, struct service *s,
 		if (build)
 			control_history_keep_build(c->view, s, build, &spec.task);
 		*ret_redeployed = !c->restored && !r->image && !build &&
-				  service_is_redeployed(s, &spec, r->no_rerun);
+				  service_is_redeployed(s, &spec, r->update.no_rerun);
 		repeated = table_equal(&service_spec_table, &s->spec, &spec);
 		control_service_spec_change(c, s, &spec, r);
 		if (build)
@@ -396,19 +397,19 @@ static int service_change(struct control *c, const struct service *old, struct s
 			  const struct control_request *r, struct err *e)
 {
 	bool redeployed = false;
-	int rc = r->rollback ? control_service_roll_back(c, s, e)
-			     : service_spec_update(c, s, r, &redeployed, e);
+	int rc = r->update.rollback ? control_service_roll_back(c, s, e)
+				    : service_spec_update(c, s, r, &redeployed, e);
 
 	if (rc == 0 && c->restored && service_canary(s) && s->update.number != old->update.number)
 		service_canary_promote(s, c->now_ns); /* the rollback of a stack must not hold */
-	else if (rc == 0 && !r->rollback)
+	else if (rc == 0 && !r->update.rollback)
 		rc = control_canary_update(c, old, s, e);
 	if (rc < 0)
 		return rc;
 	/* Only a rollback of the label `true` restores access from before the label existed. */
 	s->link_local_by_label |=
 		!service_link_local_is_allowed(old) || !service_link_local_is_allowed(s) ||
-		(!r->rollback && !c->restored && !service_link_local_is_kept(old) &&
+		(!r->update.rollback && !c->restored && !service_link_local_is_kept(old) &&
 		 service_link_local_is_kept(s));
 	if (c->restored)
 		service_gate_open(s);
@@ -419,10 +420,11 @@ static int service_change(struct control *c, const struct service *old, struct s
 			c, &(struct service){.spec = old->spec, .previous_spec = r->service}, s,
 			true);
 	else
-		control_sticky_warn(c, old, s, r->rollback);
-	control_protection_changed(
-		c, old, s, r->rollback || c->restored || control_protection_is_undone(c, old, r));
-	service_job_warn(c->view, old, s, r->rollback, &c->answer->warnings);
+		control_sticky_warn(c, old, s, r->update.rollback);
+	control_protection_changed(c, old, s,
+				   r->update.rollback || c->restored ||
+					   control_protection_is_undone(c, old, r));
+	service_job_warn(c->view, old, s, r->update.rollback, &c->answer->warnings);
 	control_history_record(c, r, old, s, redeployed);
 	control_history_good_limit(c, old, s);
 	return 0;
@@ -439,7 +441,7 @@ static int service_restore(struct control *c, const struct service *old, struct 
 	if (rc < 0)
 		return rc;
 	staged = object_clone(&s->o);
-	rollback.rollback = true;
+	rollback.update.rollback = true;
 	rc = service_change(c, staged, s, &rollback, e);
 	object_free(&staged->o);
 	/* Undoing this must lead to the tasks that it replaces, and not to unpromoted canaries. */
@@ -468,14 +470,15 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	if (rc < 0)
 		return rc;
 	s = object_clone(o);
-	rc = r->to_version || r->rollback ? service_restore(c, (const struct service *)o, s, r, e)
-					  : service_change(c, (const struct service *)o, s, r, e);
+	rc = r->update.to_version || r->update.rollback
+		     ? service_restore(c, (const struct service *)o, s, r, e)
+		     : service_change(c, (const struct service *)o, s, r, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;
 	}
-	if (r->client_run)
-		s->client_run = r->client_run;
+	if (r->update.client_run)
+		s->client_run = r->update.client_run;
 	if (!str_same(access_stack_of(o), access_stack_of(&s->o)))
 		s->stack_life = stack_life_for(c->view, access_stack_of(&s->o));
 	changes_update(c->out, o, &s->o, c->now_ns);

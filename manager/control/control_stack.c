@@ -316,7 +316,7 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 	if (!r->stack)
 		return err_set(e, -EINVAL, "the stack is missing from the request");
 	x.content = &r->stack->content;
-	x.rollback.restores_secrets = r->restore_secrets || r->stack->guarded;
+	x.rollback.restores_secrets = r->update.restore_secrets || r->stack->guarded;
 	rc = stack_request_check(r->stack, e);
 	if (rc == 0 && r->op != CONTROL_STACK_APPLY &&
 	    !stack_has_members(c->view, r->stack->name, NULL) &&

@@ -5,17 +5,9 @@
 
 #include "manager/control/control.h"
 
-/* The builder of CONTROL_STACK_APPLY, CONTROL_STACK_ROLLBACK and CONTROL_STACK_REMOVE. */
-int control_stack_build(struct control *c, const struct control_request *r, struct err *e);
-
-/* The builders of CONTROL_STACK_DISARM and CONTROL_TAGS_CHECK. */
-int control_stack_disarm(struct control *c, const struct control_request *r, struct err *e);
-int control_tags_check(struct control *c, const struct control_request *r, struct err *e);
-
 static inline bool control_is_for_stack(uint32_t op)
 {
-	return op == CONTROL_STACK_APPLY || op == CONTROL_STACK_ROLLBACK ||
-	       op == CONTROL_STACK_REMOVE;
+	return control_operation(op)->scope == KIND_STACK;
 }
 
 /*

@@ -74,7 +74,7 @@ static enum stack_action credentials_renew(struct stack_change *x, const struct 
 				       .id = old->o.id,
 				       .version = old->o.version.index,
 				       .service = &spec,
-				       .no_rerun = true};
+				       .update.no_rerun = true};
 	struct err e = ERR_INIT;
 	bool rotated = control_login_applies(x->control, wanted->task.container, &container) &&
 		       (login->n != container.registry_auth.n ||

@@ -133,12 +133,12 @@ static void stack_update_prepare(struct stack_change *x, const struct service *o
 	part->op = CONTROL_SERVICE_UPDATE;
 	part->id = old->o.id;
 	part->version = old->o.version.index;
-	part->no_rerun = true;
-	part->resumes = stack_commit_resumes(x, old) || dependency_is_retried(x, old);
+	part->update.no_rerun = true;
+	part->update.resumes = stack_commit_resumes(x, old) || dependency_is_retried(x, old);
 	spec->task.force_update =
 		old->spec.task.force_update + dependency_is_replaced(x, spec->name);
 	if (x->target) {
-		part->auth_before =
+		part->update.auth_before =
 			old->previous_spec &&
 			!control_login_applies(x->control, old->spec.task.container,
 					       spec->task.container) &&
@@ -514,7 +514,7 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 	const struct object *shown = store_named(x->view, KIND_SERVICE, spec->name);
 	struct control_request part = {.op = CONTROL_SERVICE_CREATE,
 				       .service = spec,
-				       .restore_secrets = x->rollback.restores_secrets};
+				       .update.restore_secrets = x->rollback.restores_secrets};
 	struct image_pins pins = {0}; /* borrowed */
 	struct template *t;
 	struct service *s;
@@ -559,7 +559,8 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 		(void)strset_add(&x->retried, s->spec.name, strlen(s->spec.name));
 	x->withheld |= strcmp(s->spec.task.container->image, spec->task.container->image) != 0;
 	stack_part_commit(x, KIND_SERVICE, spec->name,
-			  old ? stack_update_finish(x, old, part.resumes, homed) : STACK_CREATE);
+			  old ? stack_update_finish(x, old, part.update.resumes, homed)
+			      : STACK_CREATE);
 	x->result->objects.v[x->result->objects.n - 1].idle = idle;
 }
 

@@ -161,7 +161,12 @@ static enum service_fate service_fate(const struct stack_change *x,
 	if (stack_service_was_good(c, spec->name) ||
 	    (s->spec.mode.replicated && !service_replicas(&s->spec)))
 		return FATE_RESTORED;
-	/* A request that names a version, or repeats a rollback, takes what that has deployed. */
+	/*
+	 * The service had not succeeded in the target version, so an ordinary rollback would avoid
+	 * its spec there. But the user has asked for that very version, by its number or by
+	 * repeating the rollback. If it has changed the service, the user therefore gets that
+	 * change too.
+	 */
 	if (named && stack_version_has_changed(view, stack, x->target, spec->name))
 		return FATE_RESTORED;
 	/* An update that waits for a dependency would begin once that is restored. */

@@ -312,7 +312,7 @@ int control_api_ca_create(struct control *c, const struct control_request *r, st
 
 	store_walk_kind(&w, c->view, KIND_API_CA);
 	old = store_walk_next(&w);
-	if (old && !r->force)
+	if (old && !r->replaces_ca)
 		return 0;
 	if (!r->api_ca || !r->api_ca->cert || r->api_ca->key.n == 0)
 		return err_set(e, -EINVAL, "the API CA's certificate or key is missing");

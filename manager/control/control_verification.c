@@ -28,7 +28,7 @@ static int verification_build(struct slot_request *x, struct err *e)
 {
 	const char *latest = x->d->backup ? x->d->backup->snapshot : NULL;
 	const struct slot_ref *saver = slot_group_saver(x->c->view, &x->group);
-	const char *snapshot = x->r->snapshot;
+	const char *snapshot = x->r->restore.snapshot;
 	struct slot_verification *v = x->d->verification;
 
 	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 ||
@@ -52,7 +52,7 @@ static int verification_build(struct slot_request *x, struct err *e)
 	}
 	verification_begin(v, x->id, x->c->now_ns);
 	v->snapshot = xstrdup(snapshot);
-	v->chosen = snapshot && x->r->force;
+	v->chosen = snapshot && x->r->snapshot_chosen;
 	v->older = v->chosen && !str_same(snapshot, latest) &&
 		   (latest || (x->d->backup && x->d->backup->gap));
 	return 0;

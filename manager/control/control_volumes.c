@@ -154,7 +154,7 @@ int slot_is_free(const struct slot_request *x, struct err *e)
 
 	/* A rebuild restores all members at once. The controller takes them in turn. */
 	if (op && (slot_operation_of(x->d) || !op->snapshot || x->r->op != CONTROL_SLOT_RESTORE ||
-		   x->r->kept))
+		   x->r->restore.kept))
 		return err_set(e, -EBUSY,
 			       "a %s is in progress; wait for it, or end it with `shoal service "
 			       "move --cancel`",

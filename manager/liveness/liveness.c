@@ -271,7 +271,7 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 
 	if (strlen(via) == ID_CLUSTER_LEN)
 		seen_get(l, via)->reported_ms = liveness_now_ms(l);
-	if (r->overloaded)
+	if (r->liveness.overloaded)
 		liveness_follower_behind(l, 0);
 	STRS_EACH (node, &r->ids) {
 		if (strlen(node) != ID_CLUSTER_LEN)
@@ -279,18 +279,18 @@ void liveness_report(struct liveness *l, const struct control_request *r)
 		seen_touch(l, seen_get(l, node), via);
 		node_revive(l, node);
 	}
-	STRS_EACH (node, &r->silent) {
+	STRS_EACH (node, &r->liveness.silent) {
 		s = seen_via(l, node, via);
 		if (s)
 			s->silent_ms = liveness_now_ms(l);
 		timer_soon(l);
 	}
-	STRS_EACH (node, &r->suspected) {
+	STRS_EACH (node, &r->liveness.suspected) {
 		s = seen_via(l, node, via);
 		if (s)
 			s->suspect_ms = liveness_now_ms(l);
 	}
-	STRS_EACH (node, &r->present)
+	STRS_EACH (node, &r->liveness.present)
 		if (strlen(node) == ID_CLUSTER_LEN)
 			seen_get(l, node)->present_ms = liveness_now_ms(l);
 }
@@ -300,16 +300,16 @@ static void report_send(struct liveness *l)
 {
 	struct control_request r = {.op = CONTROL_NODES_ALIVE,
 				    .id = (char *)(uintptr_t)manager_self(l->manager),
-				    .overloaded = l->overload_due};
+				    .liveness.overloaded = l->overload_due};
 	struct seen *s, *next;
 	uint64_t old = 10 * LOST_BEATS_NEW_LEADER * liveness_beat_ms(l);
 
 	l->overload_due = false;
 	HASH_ITER (hh, l->seen, s, next) {
 		if (s->silence_due)
-			strs_add(&r.silent, s->node);
+			strs_add(&r.liveness.silent, s->node);
 		if (s->suspect_due)
-			strs_add(&r.suspected, s->node);
+			strs_add(&r.liveness.suspected, s->node);
 		s->silence_due = s->suspect_due = false;
 		if (!s->reported) {
 			/*
@@ -324,11 +324,11 @@ static void report_send(struct liveness *l)
 			free(s);
 		}
 	}
-	if (r.ids.n || r.silent.n || r.suspected.n || r.overloaded)
+	if (r.ids.n || r.liveness.silent.n || r.liveness.suspected.n || r.liveness.overloaded)
 		(void)manager_control(l->manager, &r, NULL, NULL);
 	strs_done(&r.ids);
-	strs_done(&r.silent);
-	strs_done(&r.suspected);
+	strs_done(&r.liveness.silent);
+	strs_done(&r.liveness.suspected);
 }
 
 /* Returns whether the node's heartbeats go to another manager, which has stopped reporting. */
@@ -579,20 +579,20 @@ static void lost_nodes_mark(struct liveness *l)
 
 	STRS_EACH (id, &l->scan.deferred)
 		if (replacement_admit(l, id))
-			strs_add(&r.released, id);
+			strs_add(&r.liveness.released, id);
 	STRS_EACH (id, &l->scan.lost)
-		strs_add(replacement_admit(l, id) ? &r.ids : &r.deferred, id);
-	if (r.deferred.n)
+		strs_add(replacement_admit(l, id) ? &r.ids : &r.liveness.deferred, id);
+	if (r.liveness.deferred.n)
 		log_warn("many nodes were lost at once, so the tasks of %zu of them are replaced "
 			 "later; drain a node to replace its tasks now",
-			 r.deferred.n);
-	if (l->scan.lost.n || r.released.n) {
+			 r.liveness.deferred.n);
+	if (l->scan.lost.n || r.liveness.released.n) {
 		l->more_lost = l->scan.lost.n == LIMIT_NODES_LOST;
 		l->losing = manager_control(l->manager, &r, liveness_lost_done, l);
 	}
 	strs_done(&r.ids);
-	strs_done(&r.deferred);
-	strs_done(&r.released);
+	strs_done(&r.liveness.deferred);
+	strs_done(&r.liveness.released);
 }
 
 static void scan_finish(struct liveness *l)

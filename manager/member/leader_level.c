@@ -15,7 +15,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 {
 	feature_use_add(u, r->cluster && r->cluster->standby, FEATURE_DATA_DEFAULTS,
 			STANDBY_DEFAULT_FEATURE);
-	feature_use_add(u, r->clear_labels, FEATURE_SAFE_ACCESS, "removing the swarm's last label");
+	feature_use_add(u, r->swarm.clear_labels, FEATURE_SAFE_ACCESS,
+			"removing the swarm's last label");
 	feature_use_add(u, r->stack && r->stack->local_services.n, FEATURE_DATA_DEFAULTS,
 			"keeping tasks with their directories");
 	feature_use_add(u, r->op == CONTROL_PERSON_READMIT || r->op == CONTROL_TOKENS_CONFIRM,
@@ -52,7 +53,7 @@ int leader_level_check(const struct store *s, const char *leader, const struct c
 		feature_use_add_labels(&use, &r->network->options, LABEL_SCOPE_NETWORK);
 	members_need(&use, r);
 	if (level < FEATURE_DATA_DEFAULTS &&
-	    (r->rollback || r->to_version || r->op == CONTROL_STACK_ROLLBACK))
+	    (r->update.rollback || r->update.to_version || r->op == CONTROL_STACK_ROLLBACK))
 		*ret_warning =
 			"the leader runs an older version of Shoal, so this may restore earlier "
 			"values of secrets and numbers of replicas too";

@@ -226,13 +226,6 @@ void manager_calls_applied(struct manager *m, uint64_t version)
 	}
 }
 
-/* Returns whether the request only updates the leader's memory and stores nothing. */
-static bool request_is_volatile(const struct control_request *r)
-{
-	return r->op == CONTROL_NODES_ALIVE || r->op == CONTROL_TASKS_MEASURED ||
-	       r->op == CONTROL_FOLLOW_POLL;
-}
-
 static int call_volatile(struct manager_call *c, const struct control_request *r, struct err *e)
 {
 	struct manager *m = c->manager;
@@ -261,7 +254,7 @@ static int call_wait(struct manager_call *c, const struct control_request *r, in
 	struct manager *m = c->manager;
 
 	/* Fail immediately if there is no contact with a leader at all. */
-	if (rc != -EHOSTUNREACH || request_is_volatile(r) ||
+	if (rc != -EHOSTUNREACH || control_operation(r->op)->in_memory ||
 	    raft_node_is_leader(replica_raft(m->replica)) || manager_readable(m, NULL) < 0)
 		return rc;
 	if (m->calls_waiting >= LIMIT_PROPOSALS)
@@ -355,7 +348,7 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (request_is_volatile(r) && raft_node_is_leader(replica_raft(m->replica)) &&
+	if (control_operation(r->op)->in_memory && raft_node_is_leader(replica_raft(m->replica)) &&
 	    !m->closing) {
 		rc = call_volatile(c, r, &e);
 		call_complete(c, rc, &e);

@@ -104,7 +104,7 @@ static int service_request(struct plan *p, const struct service_spec *request, s
 		r.op = CONTROL_SERVICE_UPDATE;
 		r.id = o->id;
 		r.version = o->version.index;
-		r.no_rerun = true; /* as in a stack's deployment */
+		r.update.no_rerun = true; /* as in a stack's deployment */
 	}
 	if (spec.task.container) {
 		LIST_EACH (ref, &spec.task.container->secrets)

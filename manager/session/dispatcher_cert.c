@@ -124,11 +124,11 @@ static void cert_request_commit(struct session *s)
 	auto_free char *addr = certify_address(r->listen_addr, stream_peer(s->stream));
 	struct control_request request = {.op = CONTROL_NODE_CERTIFY,
 					  .id = s->node,
-					  .csr = r->csr,
-					  .held_key = r->held_key,
-					  .raft_id = certify_raft_id(manager_world(m)),
-					  .held_raft_id = r->raft_id,
-					  .addr = addr};
+					  .identity.csr = r->csr,
+					  .identity.held_key = r->held_key,
+					  .identity.raft_id = certify_raft_id(manager_world(m)),
+					  .identity.held_raft_id = r->raft_id,
+					  .seen.addr = addr};
 
 	s->cert_call = manager_control(m, &request, cert_stored, s);
 }

@@ -45,17 +45,17 @@ void session_seen(struct session *s, const struct session_open *open)
 	struct control_request r = {
 		.op = CONTROL_NODE_SEEN,
 		.id = s->node,
-		.description = (struct node_description *)(uintptr_t)&open->description,
-		.addr = addr,
-		.data_addr = open->data_addr,
-		.host = stream_peer(s->stream)->machine.host,
-		.held_key = open->held_key};
+		.seen.description = (struct node_description *)(uintptr_t)&open->description,
+		.seen.addr = addr,
+		.seen.data_addr = open->data_addr,
+		.seen.host = stream_peer(s->stream)->machine.host,
+		.identity.held_key = open->held_key};
 
 	if (at && strlen(at) < STREAM_ADDRESS_MAX)
-		r.manager_addr = open->manager_addr;
+		r.seen.manager_addr = open->manager_addr;
 	stream_address_ip(stream_peer(s->stream)->address, addr);
-	if (is_loopback(addr) && r.manager_addr) /* a manager's session with itself */
-		stream_address_ip(r.manager_addr, addr);
+	if (is_loopback(addr) && r.seen.manager_addr) /* a manager's session with itself */
+		stream_address_ip(r.seen.manager_addr, addr);
 	session_seen_drop(s);
 	s->seen = table_dup(&control_request_table, &r);
 	session_seen_send(s);

@@ -82,10 +82,10 @@ static void present_report(struct dispatcher *d, const struct raft_member *v, si
 
 	for (size_t i = 0; i < n; i++)
 		if (hosts_is_responsive(d->hosts, v[i].node))
-			strs_add(&r.present, v[i].node);
-	if (r.present.n)
+			strs_add(&r.liveness.present, v[i].node);
+	if (r.liveness.present.n)
 		(void)manager_control(d->manager, &r, NULL, NULL);
-	strs_done(&r.present);
+	strs_done(&r.liveness.present);
 }
 
 struct link_survey {

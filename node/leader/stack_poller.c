@@ -646,7 +646,7 @@ void stack_poller_serve(struct duty *d, const struct control_request *r, struct 
 
 		if (r->id && strcmp(r->id, entry->id) != 0)
 			continue;
-		if (r->force) {
+		if (r->starts_poll) {
 			branch_request(b);
 			duty_wake(&p->duty, 0);
 		}

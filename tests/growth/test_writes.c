@@ -140,8 +140,9 @@ static struct control_request request_for(enum control_op op, const struct objec
 static void node_join(struct crowd *x, unsigned i)
 {
 	struct control_request seen = {.op = CONTROL_NODE_SEEN,
-				       .addr = xasprintf("172.16.%u.%u", i / 200, 1 + i % 200),
-				       .description = xcalloc(1, sizeof *seen.description)};
+				       .seen.addr = xasprintf("172.16.%u.%u", i / 200, 1 + i % 200),
+				       .seen.description =
+					       xcalloc(1, sizeof *seen.seen.description)};
 	char id[ID_CLUSTER_LEN + 1];
 	struct node *n;
 
@@ -152,7 +153,7 @@ static void node_join(struct crowd *x, unsigned i)
 	n->description.hostname = xstrdup(name_of(i).text);
 	n->description.uplink_mtu = 1500;
 	seen.id = xstrdup(id);
-	table_copy(&node_description_table, seen.description, &n->description);
+	table_copy(&node_description_table, seen.seen.description, &n->description);
 	request(x, (struct control_request){.op = CONTROL_NODE_JOIN, .new_node = n});
 	request(x, seen);
 	if (i == 0)
@@ -421,7 +422,7 @@ static void affinity_add_and_roll_back(struct crowd *x, unsigned i)
 	request(x, r);
 	finish(x);
 	r = request_for(CONTROL_SERVICE_UPDATE, object_of(x, KIND_SERVICE, i));
-	r.to_version = 1;
+	r.update.to_version = 1;
 	request(x, r);
 	service_delete(x, i);
 }

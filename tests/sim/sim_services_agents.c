@@ -327,10 +327,10 @@ static void greet(struct agent *a, const struct store *view, struct sim_node *le
 	call = call_new(a->services, CONTROL_NODE_SEEN);
 	(void)snprintf(addr, sizeof addr, "192.0.2.%u", a->place + 1);
 	call->request.id = xstrdup(a->id);
-	call->request.addr = xstrdup(addr);
-	call->request.data_addr = xstrdup(addr);
-	call->request.description = xcalloc(1, sizeof *call->request.description);
-	describe(call->request.description, a->id);
+	call->request.seen.addr = xstrdup(addr);
+	call->request.seen.data_addr = xstrdup(addr);
+	call->request.seen.description = xcalloc(1, sizeof *call->request.seen.description);
+	describe(call->request.seen.description, a->id);
 	ask(a, call, leader, on_greeted);
 }
 

@@ -34,7 +34,7 @@ static int on_build(struct replica_op *op, struct control *c, struct err *e)
 /* Returns true if a concurrent request can explain this -EINVAL. */
 static bool may_be_refused(const struct call *call, const char *why)
 {
-	if (call->request.rollback && strstr(why, "no earlier good version"))
+	if (call->request.update.rollback && strstr(why, "no earlier good version"))
 		return true; /* its previous spec has failed */
 	switch (call->request.op) {
 	case CONTROL_NETWORK_CREATE: /* the subnet's old network may not be deleted yet */

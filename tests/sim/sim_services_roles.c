@@ -122,9 +122,9 @@ static void certify(struct services *v, struct manager_life *leader, struct sim_
 	struct call *call = call_new(v, CONTROL_NODE_CERTIFY);
 
 	call->request.id = xstrdup(n->name);
-	call->request.csr = xstrdup("request");
-	call->request.raft_id = 2000 + v->last_raft_id++;
-	call->request.addr = xasprintf("192.0.2.%u:2377", 101 + n->place);
+	call->request.identity.csr = xstrdup("request");
+	call->request.identity.raft_id = 2000 + v->last_raft_id++;
+	call->request.seen.addr = xasprintf("192.0.2.%u:2377", 101 + n->place);
 	call->done = on_certified;
 	call->arg = &v->roles[n->place];
 	v->roles[n->place].asks = true;

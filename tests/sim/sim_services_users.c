@@ -227,8 +227,8 @@ static struct call *service_change(struct user *u, const struct store *view,
 	call = call_new(u->services, CONTROL_SERVICE_UPDATE);
 	call->request.id = xstrdup(old->o.id);
 	call->request.version = old->o.version.index;
-	call->request.rollback = old->previous_spec && sim_once_in(s, 5);
-	if (call->request.rollback)
+	call->request.update.rollback = old->previous_spec && sim_once_in(s, 5);
+	if (call->request.update.rollback)
 		return call;
 	spec = call->request.service = table_dup(&service_spec_table, &old->spec);
 	if (spec->mode.replicated && sim_once_in(s, 6))
@@ -358,9 +358,10 @@ static void ask(struct user *u, struct call *call, struct sim_node *target)
 	struct control_request *r = &call->request;
 
 	u->number = write_ask(v, r);
-	v->writes[u->number].unmarked =
-		r->op == CONTROL_NODE_UPDATE || r->rollback || r->op == CONTROL_SERVICE_REBALANCE ||
-		r->op == CONTROL_SERVICE_BIND || r->op == CONTROL_SERVICE_PROMOTE;
+	v->writes[u->number].unmarked = r->op == CONTROL_NODE_UPDATE || r->update.rollback ||
+					r->op == CONTROL_SERVICE_REBALANCE ||
+					r->op == CONTROL_SERVICE_BIND ||
+					r->op == CONTROL_SERVICE_PROMOTE;
 	if (r->service)
 		label(&r->service->labels, u->number);
 	if (r->network)

@@ -59,13 +59,13 @@ struct ask *autolock_change(struct story *s, struct host *h)
 	always_locked = always_locked && next->on;
 	spec.encryption.auto_lock = next->on;
 	r.cluster = &spec;
-	r.unlock_key = (struct bytes){next->key, sizeof next->key};
-	r.rotate_unlock_key = next->on && c->unlock_key.n;
+	r.swarm.unlock_key = (struct bytes){next->key, sizeof next->key};
+	r.swarm.rotate_unlock_key = next->on && c->unlock_key.n;
 	a->request = table_dup(&control_request_table, &r);
 	(void)snprintf(a->told, sizeof a->told, "%s",
-		       r.rotate_unlock_key ? "rotate the unlock key"
-		       : next->on          ? "turn autolock on"
-					   : "turn autolock off");
+		       r.swarm.rotate_unlock_key ? "rotate the unlock key"
+		       : next->on                ? "turn autolock on"
+						 : "turn autolock off");
 	request_begin(a);
 	return a;
 }

@@ -195,17 +195,17 @@ static struct ask *settings(struct story *s)
 		return NULL;
 	(void)join_token_parse(c->tokens.worker, &token, NULL);
 	r.version = c->o.version.index;
-	r.rotate_worker_token = sim_once_in(&s->rig->sim, 2);
-	r.rotate_manager_token = !r.rotate_worker_token;
+	r.swarm.rotate_worker_token = sim_once_in(&s->rig->sim, 2);
+	r.swarm.rotate_manager_token = !r.swarm.rotate_worker_token;
 	join_token_new(token.root_sha256, &token);
 	join_token_format(&token, worker);
 	join_token_new(token.root_sha256, &token);
 	join_token_format(&token, manager);
-	r.worker_token = worker;
-	r.manager_token = manager;
+	r.swarm.worker_token = worker;
+	r.swarm.manager_token = manager;
 	a->request = table_dup(&control_request_table, &r);
 	(void)snprintf(a->told, sizeof a->told, "rotate the %s token",
-		       r.rotate_worker_token ? "worker" : "manager");
+		       r.swarm.rotate_worker_token ? "worker" : "manager");
 	request_begin(a);
 	return a;
 }

@@ -32,7 +32,7 @@ static void prepared(void *arg, const struct ca_change *change, const struct err
 	if (a) {
 		r.version = change->base;
 		a->request = table_dup(&control_request_table, &r);
-		a->request->ca = table_dup(&ca_change_table, change);
+		a->request->swarm.ca = table_dup(&ca_change_table, change);
 		(void)snprintf(a->told, sizeof a->told, "%s", p->name);
 		request_begin(a);
 	}

@@ -41,9 +41,9 @@ int command_send(const struct control_request *r)
 
 	table_done(&control_answer_table, &answer);
 	refusal = (struct err)ERR_INIT;
-	history.undoing = r->to_good || r->op == CONTROL_STACK_ROLLBACK ? UNDO_TO_GOOD
-			  : r->rollback                                 ? UNDO_TO_PREVIOUS
-									: UNDO_NOTHING;
+	history.undoing = r->update.to_good || r->op == CONTROL_STACK_ROLLBACK ? UNDO_TO_GOOD
+			  : r->update.rollback                                 ? UNDO_TO_PREVIOUS
+									       : UNDO_NOTHING;
 	rc = request_call(r, &answer, &refusal);
 	history.undoing = UNDO_NOTHING;
 	if (rc == 0 && answer.stack && answer.stack->errors.n)
@@ -257,12 +257,12 @@ bool service_scale(struct app *a, uint64_t replicas)
 
 bool service_rollback(struct app *a, bool previous)
 {
-	struct control_request r = {.op = CONTROL_SERVICE_UPDATE, .rollback = true};
+	struct control_request r = {.op = CONTROL_SERVICE_UPDATE, .update.rollback = true};
 	const struct release *good, *shown;
 	bool unsettled;
 
 	command_begin("%s service rollback %s", previous ? "docker" : "shoal", a->name);
-	r.to_good = !previous && flaw != FLAW_ROLLBACK_PREVIOUS;
+	r.update.to_good = !previous && flaw != FLAW_ROLLBACK_PREVIOUS;
 	good = a->good;
 	shown = a->shown;
 	unsettled = app_is_unsettled(a);
@@ -334,7 +334,7 @@ bool slot_command(struct app *a, enum control_op op, struct host *to, const char
 						      .slot = 1,
 						      .force = true,
 						      .target = to ? to->id : NULL,
-						      .snapshot = id}) == 0;
+						      .restore.snapshot = id}) == 0;
 }
 
 bool slot_restore_kept(struct app *a, struct host *h, const char *kept)
@@ -345,9 +345,9 @@ bool slot_restore_kept(struct app *a, struct host *h, const char *kept)
 	return command_send(&(struct control_request){.op = CONTROL_SLOT_RESTORE,
 						      .id = a->id,
 						      .slot = 1,
-						      .force = true,
+						      .accepts_older = true,
 						      .target = h->id,
-						      .kept = name}) == 0;
+						      .restore.kept = name}) == 0;
 }
 
 /* ---- Stacks ---- */

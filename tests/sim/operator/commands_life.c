@@ -246,7 +246,7 @@ static void docker_service_send(struct service_spec *spec)
 			.op = exists ? CONTROL_SERVICE_UPDATE : CONTROL_SERVICE_CREATE,
 			.id = exists ? spec->name : NULL,
 			.version = exists ? old->version.index : 0,
-			.client_run = history.result->commands,
+			.update.client_run = history.result->commands,
 			.service = spec});
 	} while (rc == -ESTALE);
 	if (rc < 0)
@@ -346,13 +346,13 @@ static int update_send(struct app *a, struct control_request *r,
 		r->id = a->name;
 		r->version = s->o.version.index;
 		r->service = &spec;
-		life.changing = !r->rollback;
+		life.changing = !r->update.rollback;
 		rc = command_send(r);
 		life.changing = false;
 		r->service = NULL;
 		table_done(&service_spec_table, &spec);
 	} while (rc == -ESTALE);
-	if (rc < 0 && !r->rollback)
+	if (rc < 0 && !r->update.rollback)
 		check_command_refused();
 	return rc;
 }
@@ -360,14 +360,15 @@ static int update_send(struct app *a, struct control_request *r,
 bool life_rollback(struct app *a)
 {
 	const struct protection before = volume_protection();
-	struct control_request r = {.rollback = true, .to_good = chance(70)};
+	struct control_request r = {.update.rollback = true, .update.to_good = chance(70)};
 	char name[] = STACK;
 	int rc;
 
 	if (!a && life.uses_docker)
 		return false;
 	if (a) {
-		command_begin("%s service rollback %s", r.to_good ? "shoal" : "docker", a->name);
+		command_begin("%s service rollback %s", r.update.to_good ? "shoal" : "docker",
+			      a->name);
 		rc = update_send(a, &r, NULL, NULL);
 	} else {
 		command_begin("stack rollback");

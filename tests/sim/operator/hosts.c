@@ -186,16 +186,16 @@ void host_describe(struct host *h)
 	if (!h->connected)
 		return;
 	r = request_new(h, CONTROL_NODE_SEEN);
-	r->addr = xasprintf("192.0.2.%u", h->node.place + 1);
-	r->description = xcalloc(1, sizeof *r->description);
-	description_fill(h, r->description);
-	r->description->volumes = xcalloc(1, sizeof *r->description->volumes);
+	r->seen.addr = xasprintf("192.0.2.%u", h->node.place + 1);
+	r->seen.description = xcalloc(1, sizeof *r->seen.description);
+	description_fill(h, r->seen.description);
+	r->seen.description->volumes = xcalloc(1, sizeof *r->seen.description->volumes);
 	for (enum volume_index v = 0; v < VOLUMES; v++)
 		if (flaw != FLAW_VOLUMES_UNREPORTED && host_volumes(h) & 1u << v)
-			sticky_digest_add(&r->description->volumes->names, volume_names[v]);
+			sticky_digest_add(&r->seen.description->volumes->names, volume_names[v]);
 	h->reported = host_volumes(h);
 	if (backups.active)
-		creations_fill(h, r->description->volumes);
+		creations_fill(h, r->seen.description->volumes);
 	request_post(r);
 }
 

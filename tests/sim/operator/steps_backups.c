@@ -141,8 +141,8 @@ static bool slot_verify(struct app *a, const char *snapshot)
 	return command_send(&(struct control_request){.op = CONTROL_SLOT_VERIFY,
 						      .id = a->id,
 						      .slot = 1,
-						      .force = id != NULL,
-						      .snapshot = id}) == 0;
+						      .snapshot_chosen = id != NULL,
+						      .restore.snapshot = id}) == 0;
 }
 
 /* Verifies the latest backup and waits. Without a fault, the outcome must be the right one. */
@@ -368,13 +368,13 @@ static bool slot_restore_from(struct app *target, const struct restic_snapshot *
 	return command_send(&(struct control_request){.op = CONTROL_SLOT_RESTORE,
 						      .id = target->id,
 						      .slot = 1,
-						      .force = true,
+						      .accepts_older = true,
 						      .target = to ? to->id : NULL,
-						      .snapshot = s->id,
-						      .taken = s->time,
-						      .sequence = s->sequence,
-						      .source = &source,
-						      .foreign = true}) == 0;
+						      .restore.snapshot = s->id,
+						      .restore.taken = s->time,
+						      .restore.sequence = s->sequence,
+						      .restore.source = &source,
+						      .restore.foreign = true}) == 0;
 }
 
 static void restore_from(struct app *target, struct app *source)

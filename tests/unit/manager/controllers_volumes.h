@@ -126,7 +126,7 @@ static inline void random_slot_request(struct controllers *c, const char *id, co
 			   .id = (char *)(uintptr_t)id,
 			   .slot = 1 + controllers_random(c, 2),
 			   .force = true,
-			   .snapshot = snapshot,
+			   .restore.snapshot = snapshot,
 			   .target = controllers_random(c, 2) ? (char *)(uintptr_t)node : NULL});
 }
 

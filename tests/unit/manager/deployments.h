@@ -125,7 +125,8 @@ static inline void deploy(const char *image)
 
 static inline int roll_back(bool to_good)
 {
-	int rc = request("web", (struct control_request){.rollback = true, .to_good = to_good});
+	int rc = request("web", (struct control_request){.update.rollback = true,
+							 .update.to_good = to_good});
 
 	pass(30 * NS_PER_SEC);
 	return rc;

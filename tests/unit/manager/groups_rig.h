@@ -36,8 +36,8 @@ static inline int request_for(const char *name, enum control_op op, const char *
 					    .id = TEXT(name),
 					    .slot = 1,
 					    .target = TEXT(node),
-					    .snapshot = TEXT(SNAPSHOT_ID),
-					    .taken = c->now});
+					    .restore.snapshot = TEXT(SNAPSHOT_ID),
+					    .restore.taken = c->now});
 }
 
 static inline void remove_service(const char *name)

@@ -100,8 +100,9 @@ struct manager_call *manager_control(struct manager *m, const struct control_req
 	strs_done(&m->last);
 	STRS_EACH (id, &r->ids)
 		strs_add(&m->last, id);
-	(void)snprintf(m->silent, sizeof m->silent, "%s", r->silent.n ? r->silent.v[0] : "");
-	m->overloaded = r->overloaded;
+	(void)snprintf(m->silent, sizeof m->silent, "%s",
+		       r->liveness.silent.n ? r->liveness.silent.v[0] : "");
+	m->overloaded = r->liveness.overloaded;
 	if (m->hold) {
 		m->held = done;
 		m->held_arg = arg;

@@ -151,7 +151,7 @@ static inline int roll_back(const char *token)
 		      (struct control_request){.op = CONTROL_SERVICE_UPDATE,
 					       .id = unconst("shop_web"),
 					       .version = service_of("shop_web")->o.version.index,
-					       .rollback = true});
+					       .update.rollback = true});
 }
 
 static inline int on_object(const char *token, enum control_op op, const char *ref)

@@ -68,7 +68,7 @@ static inline int submit(const char *token, enum control_op op)
 				    .stack = &request,
 				    .caller = &caller,
 				    .check = check_index,
-				    .restore_secrets = restores_secrets};
+				    .update.restore_secrets = restores_secrets};
 	struct store *fork = store_fork(store);
 	struct store_result applied;
 	struct changes out;

@@ -103,7 +103,7 @@ static void a_write_and_its_record_share_a_batch(void **state)
 	assert_string_equal(record->object, "web");
 	assert_string_equal(record->detail, "scale 3 to 5, image nginx:2");
 
-	r.rollback = true;
+	r.update.rollback = true;
 	r.version = record->o.version.index;
 	assert_true(execute(s, &r, NOW_NS));
 	assert_string_equal(newest(s, AUDIT_SWARM, &count)->detail, "rollback, image nginx");

@@ -50,7 +50,7 @@ static int roll_back(struct store *s, const char *id)
 	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 				    .id = (char *)(uintptr_t)id,
 				    .version = store_service(s, id)->o.version.index,
-				    .rollback = true};
+				    .update.rollback = true};
 
 	return ask(s, &r, NULL);
 }
@@ -441,8 +441,8 @@ static void settings_and_tokens(void **state)
 	struct control_request r = {.op = CONTROL_CLUSTER_UPDATE,
 				    .version = store_cluster(s)->o.version.index,
 				    .cluster = &spec,
-				    .rotate_worker_token = true,
-				    .worker_token = (char *)"SWMTKN-new"};
+				    .swarm.rotate_worker_token = true,
+				    .swarm.worker_token = (char *)"SWMTKN-new"};
 
 	spec.dispatcher.heartbeat_period = 1;
 	assert_int_equal(ask(s, &r, NULL), -EINVAL);
@@ -506,6 +506,36 @@ static void a_duration_in_days_needs_versions_that_can_read_it(void **state)
 	}
 }
 
+/* A manager of the previous release has one flag, field 8, for all of these meanings. */
+static void the_flags_of_all_operations_are_one_field(void **state)
+{
+	const struct control_request requests[] = {
+		{.force = true},           {.edits_stored = true}, {.accepts_older = true},
+		{.snapshot_chosen = true}, {.starts_poll = true},  {.replaces_ca = true}};
+
+	for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+		auto_buf bytes = BUF_INIT(64);
+
+		assert_int_equal(tlv_write(&control_request_table, &requests[i], &bytes), 0);
+		assert_int_equal(bytes.len, 2);
+		assert_memory_equal(bytes.p, ((const uint8_t[]){8 << 3, 1}), 2);
+	}
+}
+
+/* An audit record without a name, or a scope without a builder, would be a row written by halves.
+ */
+static void every_row_of_the_operations_is_complete(void **state)
+{
+	for (uint32_t op = 0; op <= CONTROL_OP_MAX; op++) {
+		const struct control_operation *o = control_operation(op);
+
+		assert_int_equal(!o->audit.status, !o->audit.name);
+		assert_int_equal(o->audit.kind == KIND_SECRET, o->audit.config_name != NULL);
+		assert_true(o->build || (o->scope == KIND_NONE && !o->audit.status));
+		assert_true(o->scope == KIND_SERVICE || !o->runs_tasks);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -528,6 +558,8 @@ int main(void)
 		TEST(settings_and_tokens),
 		TEST(an_unknown_request_is_refused),
 		TEST(requests_travel),
+		TEST(the_flags_of_all_operations_are_one_field),
+		TEST(every_row_of_the_operations_is_complete),
 	};
 
 	return RUN_TESTS(tests);

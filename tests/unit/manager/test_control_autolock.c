@@ -12,8 +12,8 @@ static int autolock(struct store *s, bool on, bool rotate, uint8_t *key)
 	struct control_request r = {.op = CONTROL_CLUSTER_UPDATE,
 				    .version = store_cluster(s)->o.version.index,
 				    .cluster = &(struct cluster_spec){.encryption.auto_lock = on},
-				    .unlock_key = {key, key ? UNLOCK_KEY_LEN : 0},
-				    .rotate_unlock_key = rotate};
+				    .swarm.unlock_key = {key, key ? UNLOCK_KEY_LEN : 0},
+				    .swarm.rotate_unlock_key = rotate};
 
 	return ask(s, &r, NULL);
 }

@@ -106,7 +106,7 @@ static int roll_back(struct store *s)
 	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 				    .id = (char *)(uintptr_t) "web",
 				    .version = web(s)->o.version.index,
-				    .rollback = true};
+				    .update.rollback = true};
 
 	return ask(s, &r, NULL);
 }

@@ -63,7 +63,7 @@ static void roll_back(struct store *s)
 	const struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 					  .id = (char *)"web",
 					  .version = web(s)->o.version.index,
-					  .rollback = true};
+					  .update.rollback = true};
 
 	assert_int_equal(ask(s, &r, NULL), 0);
 }

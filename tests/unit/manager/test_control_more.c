@@ -31,10 +31,10 @@ static int certify(struct store *s, const char *id, uint64_t fresh, uint64_t hel
 {
 	struct control_request r = {.op = CONTROL_NODE_CERTIFY,
 				    .id = (char *)(uintptr_t)id,
-				    .csr = (char *)(uintptr_t) "request",
-				    .addr = (char *)(uintptr_t) "10.0.0.2:2377",
-				    .raft_id = fresh,
-				    .held_raft_id = held};
+				    .identity.csr = (char *)(uintptr_t) "request",
+				    .seen.addr = (char *)(uintptr_t) "10.0.0.2:2377",
+				    .identity.raft_id = fresh,
+				    .identity.held_raft_id = held};
 
 	return ask(s, &r, NULL);
 }
@@ -377,7 +377,7 @@ static void a_label_that_all_nodes_apply_is_refused_with_an_older_worker(void **
 		"\"Mode\":{\"Replicated\":{}}}";
 	struct node_description d = {.feature_level = FEATURE_LEVEL};
 	struct control_request seen = {
-		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &d};
+		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .seen.description = &d};
 	struct store *s = with_cluster();
 	auto_free char *id = NULL;
 
@@ -486,7 +486,7 @@ static int update_auth(struct store *s, const char *id, const char *auth, bool b
 	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 				    .id = (char *)(uintptr_t)id,
 				    .service = spec,
-				    .auth_before = before};
+				    .update.auth_before = before};
 	int rc;
 
 	r.version = store_get(s, KIND_SERVICE, id)->version.index;

@@ -108,7 +108,8 @@ static void a_node_that_leaves_is_down_and_its_tasks_are_nobodys(void **state)
 	struct control_request left = {.op = CONTROL_NODE_LEFT, .id = (char *)"self"};
 	struct tunnel_end end = {.life = 1, .addr = (char *)"10.0.0.1"};
 	struct node_description d = {.tunnel = &end};
-	struct control_request seen = {.op = CONTROL_NODE_SEEN, .id = left.id, .description = &d};
+	struct control_request seen = {
+		.op = CONTROL_NODE_SEEN, .id = left.id, .seen.description = &d};
 	uint64_t version;
 
 	assert_ok(ask(s, &seen, NULL), &last);
@@ -142,8 +143,8 @@ static void nodes_come_go_and_are_kept_out(void **state)
 	struct node_description d = {.hostname = (char *)"beta"};
 	struct control_request seen = {.op = CONTROL_NODE_SEEN,
 				       .id = n->o.id,
-				       .description = &d,
-				       .addr = (char *)"10.0.0.2"};
+				       .seen.description = &d,
+				       .seen.addr = (char *)"10.0.0.2"};
 
 	assert_ok(ask(s, &join, NULL), &last);
 	assert_int_equal(ask(s, &join, NULL), -EEXIST);
@@ -182,7 +183,8 @@ static void what_a_node_offers(void **state)
 	struct node *n = joining_node("1111111111111111111111111");
 	struct control_request join = {.op = CONTROL_NODE_JOIN, .new_node = n};
 	struct node_description d = {0};
-	struct control_request seen = {.op = CONTROL_NODE_SEEN, .id = n->o.id, .description = &d};
+	struct control_request seen = {
+		.op = CONTROL_NODE_SEEN, .id = n->o.id, .seen.description = &d};
 	const struct node_description *got;
 
 	assert_ok(ask(s, &join, NULL), &last);

@@ -10,7 +10,7 @@ static uint32_t seen(struct store *s, const char *id)
 {
 	struct node_description d = {0};
 	const struct control_request r = {
-		.op = CONTROL_NODE_SEEN, .id = (char *)(uintptr_t)id, .description = &d};
+		.op = CONTROL_NODE_SEEN, .id = (char *)(uintptr_t)id, .seen.description = &d};
 
 	assert_int_equal(ask(s, &r, NULL), 0);
 	return store_node(s, id)->number;

@@ -71,7 +71,7 @@ static void volumes_report(struct controllers *c, const char *node, const char *
 		sticky_digest_add(&d->volumes->names, volume);
 	assert_ok(ask(c, (struct control_request){.op = CONTROL_NODE_SEEN,
 						  .id = (char *)(uintptr_t)node,
-						  .description = d}),
+						  .seen.description = d}),
 		  &last);
 	table_free(&node_description_table, d);
 }
@@ -338,7 +338,7 @@ static void labels_without_effect_cause_warnings(void **state)
 	assert_ok(ask(c, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
 						  .id = (char *)DB,
 						  .version = db(c)->o.version.index,
-						  .rollback = true}),
+						  .update.rollback = true}),
 		  &last);
 	assert_non_null(strstr(warning, "keeps the label"));
 	controllers_free(c);
@@ -357,7 +357,7 @@ static void an_upgraded_node_keeps_its_bindings_until_it_has_reported(void **sta
 	controllers_pass(c, DAY);
 	assert_ok(ask(c, (struct control_request){.op = CONTROL_NODE_SEEN,
 						  .id = (char *)"n1",
-						  .description = &upgraded}),
+						  .seen.description = &upgraded}),
 		  &last);
 	controllers_pass(c, MINUTE);
 	assert_int_equal(store_count(c->store, KIND_BINDINGS), 1);

@@ -175,7 +175,7 @@ static void a_late_crash_does_not_pause_a_rollback(void **state)
 {
 	slow_update_start("pause", 0);
 	pass(MINUTE);
-	assert_ok(request("web", (struct control_request){.rollback = true}), &error);
+	assert_ok(request("web", (struct control_request){.update.rollback = true}), &error);
 	pass(15 * SECOND);
 	end(oldest_serving("v1"), TASK_FAILED);
 	pass(MINUTE);
@@ -264,7 +264,7 @@ static void a_rollback_requires_no_port(void **state)
 	published_create(1, "pause");
 	deploy("v2");
 	listened_set(1, "80");
-	assert_ok(request("web", (struct control_request){.rollback = true}), &error);
+	assert_ok(request("web", (struct control_request){.update.rollback = true}), &error);
 	assert_string_equal(required_of("v1"), "");
 }
 

@@ -216,7 +216,7 @@ static void a_version_that_is_deployed_again_can_fail_again(void **state)
 static void an_earlier_retry_does_not_fail_a_rollback_to_its_version(void **state)
 {
 	unnoticed_retry_roll_back();
-	assert_ok(request("web", (struct control_request){.to_version = 2}), &error);
+	assert_ok(request("web", (struct control_request){.update.to_version = 2}), &error);
 	pass(30 * NS_PER_SEC);
 	assert_update("web", ROLLBACK_COMPLETED);
 	assert_serving("flaky", 1);
@@ -393,7 +393,7 @@ static void a_paused_rollback_resumes(void **state)
 	deploy("v2");
 	c->fate = flaky;
 	failures = 1;
-	assert_ok(request("web", (struct control_request){.rollback = true}), &error);
+	assert_ok(request("web", (struct control_request){.update.rollback = true}), &error);
 	pass(SECOND);
 	assert_update("web", ROLLBACK_PAUSED);
 	pass(MINUTE);
@@ -487,7 +487,7 @@ static void a_dependent_stays_paused_if_its_dependency_was_rolled_back_by_hand(v
 	dependent_create("pause");
 	submit(edit("api", "hang"));
 	deploy("v2");
-	assert_ok(request("api", (struct control_request){.rollback = true}), &error);
+	assert_ok(request("api", (struct control_request){.update.rollback = true}), &error);
 	pass(MINUTE);
 	assert_update("web", PAUSED);
 	s = edit("api", NULL);

@@ -283,7 +283,8 @@ static void a_repeated_stack_request_does_not_resume_an_update(void **state)
 	deploy("crash");
 	fewest_ready = SIZE_MAX;
 	s = edit("web", NULL);
-	assert_ok(request("web", (struct control_request){.service = &s->spec, .no_rerun = true}),
+	assert_ok(request("web",
+			  (struct control_request){.service = &s->spec, .update.no_rerun = true}),
 		  &error);
 	object_free(&s->o);
 	pass(MINUTE);

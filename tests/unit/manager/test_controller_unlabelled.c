@@ -561,7 +561,7 @@ static void docker_keeps_the_volume_that_a_relative_source_has_become(void **sta
 		assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_UPDATE,
 						       .id = named("app")->o.id,
 						       .version = named("app")->o.version.index,
-						       .client_run = 7,
+						       .update.client_run = 7,
 						       .service = &s->spec}),
 			  &last);
 		assert_string_equal(service_data_mount(named("app"))->source,
@@ -592,7 +592,7 @@ static void docker_create(struct service *s, uint64_t client_run)
 {
 	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_CREATE,
 					       .service = &s->spec,
-					       .client_run = client_run}),
+					       .update.client_run = client_run}),
 		  &last);
 	object_free(&s->o);
 	time_pass(SECOND);

@@ -19,8 +19,8 @@ static int slot_request(const char *name, enum control_op op, const char *snapsh
 	return ask((struct control_request){.op = op,
 					    .id = TEXT(name),
 					    .slot = 1,
-					    .snapshot = TEXT(snapshot),
-					    .force = snapshot != NULL});
+					    .restore.snapshot = TEXT(snapshot),
+					    .snapshot_chosen = snapshot != NULL});
 }
 
 static void back_up(const char *name)

@@ -287,7 +287,7 @@ static void a_slot_without_a_node_waits_for_its_restore(void **state)
 	assert_ok(ask((struct control_request){.op = CONTROL_SLOT_RESTORE,
 					       .id = TEXT("db"),
 					       .slot = 2,
-					       .snapshot = TEXT(SNAPSHOT_ID)}),
+					       .restore.snapshot = TEXT(SNAPSHOT_ID)}),
 		  &last);
 	service_scale(c, db()->o.id, 2);
 	time_pass(MINUTE);

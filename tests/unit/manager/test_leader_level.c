@@ -77,14 +77,14 @@ static void newer_members_are_refused(void **state)
 
 	assert_needs(FEATURE_DATA_DEFAULTS, (struct control_request){.cluster = &cluster},
 		     STANDBY_DEFAULT_FEATURE);
-	assert_needs(FEATURE_SAFE_ACCESS, (struct control_request){.clear_labels = true},
+	assert_needs(FEATURE_SAFE_ACCESS, (struct control_request){.swarm.clear_labels = true},
 		     "last label");
 }
 
 static void a_rollback_under_an_older_leader_has_a_warning(void **state)
 {
 	const struct control_request requests[] = {
-		{.rollback = true, .to_good = true},
+		{.update.rollback = true, .update.to_good = true},
 		{.op = CONTROL_STACK_ROLLBACK, .stack = &(struct stack_request){0}}};
 
 	for (size_t i = 0; i < ARRAY_LEN(requests); i++) {

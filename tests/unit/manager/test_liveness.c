@@ -455,13 +455,13 @@ static void report(struct fixture *f, const char *by, const char *alive, const c
 	if (alive)
 		strs_add(&r.ids, alive);
 	if (silent)
-		strs_add(&r.silent, silent);
+		strs_add(&r.liveness.silent, silent);
 	if (present)
-		strs_add(&r.present, present);
+		strs_add(&r.liveness.present, present);
 	liveness_report(f->l, &r);
 	strs_done(&r.ids);
-	strs_done(&r.silent);
-	strs_done(&r.present);
+	strs_done(&r.liveness.silent);
+	strs_done(&r.liveness.present);
 }
 
 /* A silent manager may be partitioned together with its nodes, so they count as silent too. */

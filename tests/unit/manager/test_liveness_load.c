@@ -86,7 +86,7 @@ static void test_an_overloaded_follower_reports_it_once(void **state)
 
 static void follower_overload(struct fixture *f, unsigned beats)
 {
-	const struct control_request r = {.id = (char *)OTHER, .overloaded = true};
+	const struct control_request r = {.id = (char *)OTHER, .liveness.overloaded = true};
 
 	liveness_leading(f->l, true);
 	pass(f, 10 * BEAT_MS, NODE);
@@ -287,9 +287,9 @@ static void test_a_deferred_node_that_returns_is_not_lost_when_its_turn_comes(vo
 	workers_add(f, lost, true);
 	workers_beat(f, lost, lost, 6 * BEAT_MS);
 	workers_beat(f, lost - 1, lost, CHECK_MS);
-	strs_add(&late.released, worker(lost - 1).id);
+	strs_add(&late.liveness.released, worker(lost - 1).id);
 	build(&f->m, &late);
-	strs_done(&late.released);
+	strs_done(&late.liveness.released);
 	assert_int_equal(state_of(f, worker(lost - 1).id), NODE_READY);
 	assert_null(store_node(f->m.store, worker(lost - 1).id)->status.message);
 }

@@ -270,8 +270,8 @@ static void secrets_rotate_within_a_stack(void **state)
 					       .op = CONTROL_SERVICE_UPDATE,
 					       .id = unconst("shop_web"),
 					       .version = service_of("shop_web")->o.version.index,
-					       .rollback = true,
-					       .restore_secrets = true}));
+					       .update.rollback = true,
+					       .update.restore_secrets = true}));
 	assert_done(on_object("ci", CONTROL_SERVICE_REMOVE, "shop_web"));
 	assert_done(on_object("ci", CONTROL_SECRET_REMOVE, "shop_key"));
 }

@@ -99,7 +99,7 @@ static void web_deploy(const char *token, const char *labels, const char *member
 
 static void web_roll_back(const char *token)
 {
-	assert_done(web_ask(token, (struct control_request){.rollback = true}));
+	assert_done(web_ask(token, (struct control_request){.update.rollback = true}));
 }
 
 /* Sends a copy of a stored spec, as a client that has read it does. */
@@ -107,8 +107,8 @@ static void web_send(const struct service_spec *stored, bool auth_before)
 {
 	struct service_spec *spec = table_dup(&service_spec_table, stored);
 
-	assert_done(web_ask(ADMIN,
-			    (struct control_request){.service = spec, .auth_before = auth_before}));
+	assert_done(web_ask(ADMIN, (struct control_request){.service = spec,
+							    .update.auth_before = auth_before}));
 	table_free(&service_spec_table, spec);
 }
 
@@ -141,7 +141,9 @@ static void stack_deploy(const char *token, const char *name, const char *labels
 static void each_requested_rollback_keeps_the_labels_and_says_so(void **state)
 {
 	static const struct control_request kinds[] = {
-		{.rollback = true}, {.rollback = true, .to_good = true}, {.to_version = 1}};
+		{.update.rollback = true},
+		{.update.rollback = true, .update.to_good = true},
+		{.update.to_version = 1}};
 
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
 		web_deploy(ADMIN, "", RELEASE(1));
@@ -350,7 +352,8 @@ static void only_an_edit_removes_a_label_from_a_service_of_dockers_client(void *
 	web_deploy(ADMIN, FROM_FILE "," ALL, RELEASE(1));
 	web_send(spec, false);
 	assert_protected("shop_web");
-	assert_done(web_ask(ADMIN, (struct control_request){.service = spec, .force = true}));
+	assert_done(
+		web_ask(ADMIN, (struct control_request){.service = spec, .edits_stored = true}));
 	assert_false(labels_mention_protection(labels_of("shop_web")));
 	table_free(&service_spec_table, spec);
 }
@@ -633,7 +636,7 @@ static void a_rollback_that_turns_on_backups_removes_no_earlier_snapshot(void **
 	web_deploy(ADMIN, KEEP("1"), RELEASE(0));
 	web_begin();
 	web_deploy(ADMIN, OFF, RELEASE(3));
-	assert_done(web_ask(ADMIN, (struct control_request){.to_version = 1}));
+	assert_done(web_ask(ADMIN, (struct control_request){.update.to_version = 1}));
 	assert_true(label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "1"));
 	web_back_up(2);
 	assert_expired("3");

@@ -112,10 +112,11 @@ static struct service *forced(const char *name, const char *order)
 
 static int ask(enum control_op op, const char *name)
 {
-	return request(c, (struct control_request){.op = op,
-						   .id = (char *)name,
-						   .version = stored(name)->o.version.index,
-						   .rollback = op == CONTROL_SERVICE_UPDATE});
+	return request(c,
+		       (struct control_request){.op = op,
+						.id = (char *)name,
+						.version = stored(name)->o.version.index,
+						.update.rollback = op == CONTROL_SERVICE_UPDATE});
 }
 
 #define roll_back(name) ask(CONTROL_SERVICE_UPDATE, name)

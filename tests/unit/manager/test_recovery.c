@@ -15,7 +15,7 @@ static struct control_request kept_request(const char *volume, const char *node)
 	return (struct control_request){.op = CONTROL_SLOT_RESTORE,
 					.id = TEXT("db"),
 					.slot = 1,
-					.kept = TEXT(volume),
+					.restore.kept = TEXT(volume),
 					.target = TEXT(node)};
 }
 
@@ -23,8 +23,8 @@ static struct control_request snapshot_request(const char *node, int64_t age_ns)
 {
 	struct control_request r = kept_request(NULL, node);
 
-	r.snapshot = TEXT(SNAPSHOT_ID);
-	r.taken = c->now - age_ns;
+	r.restore.snapshot = TEXT(SNAPSHOT_ID);
+	r.restore.taken = c->now - age_ns;
 	return r;
 }
 

@@ -340,9 +340,9 @@ static void restore(const char *snapshot, bool older)
 	assert_ok(ask((struct control_request){.op = CONTROL_SLOT_RESTORE,
 					       .id = db()->o.id,
 					       .slot = 1,
-					       .snapshot = TEXT(snapshot),
-					       .taken = 1,
-					       .force = older}),
+					       .restore.snapshot = TEXT(snapshot),
+					       .restore.taken = 1,
+					       .accepts_older = older}),
 		  &last);
 	work();
 	assert_int_equal(data()->operation->phase, OPERATION_SUCCEEDED);
@@ -384,8 +384,8 @@ static void a_restore_refuses_a_snapshot_that_the_node_would_refuse(void **state
 	const struct control_request r = {.op = CONTROL_SLOT_RESTORE,
 					  .id = TEXT("db"),
 					  .slot = 1,
-					  .snapshot = TEXT(OTHER_ID),
-					  .source = &source};
+					  .restore.snapshot = TEXT(OTHER_ID),
+					  .restore.source = &source};
 
 	start();
 	assert_refused(ask(r), "is of service blog_db");

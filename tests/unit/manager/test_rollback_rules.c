@@ -10,8 +10,8 @@
 #define OK DEPLOYMENT_SUCCEEDED
 #define BAD DEPLOYMENT_FAILED
 #define UNDECIDED DEPLOYMENT_PROGRESSING
-#define SHOAL ((struct control_request){.rollback = true, .to_good = true})
-#define DOCKER ((struct control_request){.rollback = true})
+#define SHOAL ((struct control_request){.update.rollback = true, .update.to_good = true})
+#define DOCKER ((struct control_request){.update.rollback = true})
 
 static struct service_spec *web_spec(void)
 {
@@ -217,7 +217,7 @@ static void a_rollback_of_a_stack_keeps_a_rotated_secret_unless_asked(void **sta
 
 static void a_rollback_of_a_service_keeps_a_rotated_secret_unless_asked(void **state)
 {
-	const struct control_request kinds[] = {SHOAL, DOCKER, {.to_version = 1}};
+	const struct control_request kinds[] = {SHOAL, DOCKER, {.update.to_version = 1}};
 
 	secret_release("a", 1, OK);
 	secret_release("b", 1, OK);
@@ -227,8 +227,8 @@ static void a_rollback_of_a_service_keeps_a_rotated_secret_unless_asked(void **s
 	assert_done(roll_back_web(DOCKER));
 	assert_runs("V=1");
 	assert_int_equal(secret_value(), 'c');
-	assert_done(
-		roll_back_web((struct control_request){.to_version = 1, .restore_secrets = true}));
+	assert_done(roll_back_web(
+		(struct control_request){.update.to_version = 1, .update.restore_secrets = true}));
 	assert_int_equal(secret_value(), 'a');
 }
 
@@ -243,14 +243,15 @@ static void a_rollback_that_needs_a_deleted_value_changes_nothing(void **state)
 	secret_release("c", 3, OK);
 	assert_done(on_object(ADMIN, CONTROL_SECRET_REMOVE, first));
 	assert_fails(restore_with_secrets("ci", 1), -EINVAL, lost);
-	assert_fails(
-		roll_back_web((struct control_request){.to_version = 1, .restore_secrets = true}),
-		-EINVAL, lost);
+	assert_fails(roll_back_web((struct control_request){.update.to_version = 1,
+							    .update.restore_secrets = true}),
+		     -EINVAL, lost);
 	assert_runs("V=3");
 	assert_done(restore("ci", 1));
 	assert_runs("V=1");
 	assert_fails(restore("ci", 1), -EINVAL, lost);
-	assert_fails(roll_back_web((struct control_request){.to_version = 1}), -EINVAL, lost);
+	assert_fails(roll_back_web((struct control_request){.update.to_version = 1}), -EINVAL,
+		     lost);
 }
 
 static void a_rollback_on_failure_undoes_the_secret_that_has_failed(void **state)

@@ -32,7 +32,7 @@ static void report(struct store *s, const char *id, uint32_t level, const struct
 	assert_int_equal(ask(s,
 			     &(struct control_request){.op = CONTROL_NODE_SEEN,
 						       .id = (char *)(uintptr_t)id,
-						       .description = &d},
+						       .seen.description = &d},
 			     NULL),
 			 0);
 }
@@ -81,7 +81,7 @@ static int rotate(struct store *s, uint64_t lag)
 		 &(struct control_request){.op = CONTROL_CLUSTER_UPDATE,
 					   .version = c->o.version.index,
 					   .cluster = &c->spec,
-					   .ca = &change},
+					   .swarm.ca = &change},
 		 NULL);
 	object_free(&c->o);
 	return rc;

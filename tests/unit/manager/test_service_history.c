@@ -40,7 +40,7 @@ static int restore(struct store *s, uint64_t number)
 	const struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
 					  .id = (char *)"web",
 					  .version = web(s)->o.version.index,
-					  .to_version = number};
+					  .update.to_version = number};
 
 	return ask(s, &r, NULL);
 }

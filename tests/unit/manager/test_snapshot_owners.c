@@ -371,9 +371,9 @@ static int restore(const char *token, const char *node, bool foreign, struct res
 					     .id = TEXT("test_db"),
 					     .slot = 1,
 					     .target = TEXT(node),
-					     .snapshot = TEXT(SNAPSHOT),
-					     .source = &source,
-					     .foreign = foreign,
+					     .restore.snapshot = TEXT(SNAPSHOT),
+					     .restore.source = &source,
+					     .restore.foreign = foreign,
 					     .caller = token ? &caller : NULL},
 		   NULL);
 }

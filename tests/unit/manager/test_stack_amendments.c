@@ -64,7 +64,7 @@ static void roll_back_one(const char *name)
 		ask_as(ADMIN, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
 						       .id = unconst(name),
 						       .version = service_of(name)->o.version.index,
-						       .rollback = true}));
+						       .update.rollback = true}));
 	conclude(name, OK);
 }
 

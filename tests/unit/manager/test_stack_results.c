@@ -113,7 +113,7 @@ static void a_service_that_is_rolled_back_fails_the_version_until_a_retry_succee
 		ADMIN, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
 						.id = unconst("shop_web"),
 						.version = service_of("shop_web")->o.version.index,
-						.rollback = true}));
+						.update.rollback = true}));
 	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
 	assert_history("1:succeeded 2:rolled-back");
 	release(2, DEPLOYMENT_SUCCEEDED);

@@ -72,7 +72,7 @@ static inline void redeploy(const char *name, uint64_t client_run)
 	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_UPDATE,
 					       .id = s->o.id,
 					       .version = s->o.version.index,
-					       .client_run = client_run,
+					       .update.client_run = client_run,
 					       .service = &s->spec}),
 		  &last);
 	object_free(&s->o);

@@ -52,7 +52,7 @@ static inline int request(enum control_op op, const char *node)
 					    .id = TEXT("db"),
 					    .slot = 1,
 					    .target = TEXT(node),
-					    .snapshot = TEXT(SNAPSHOT_ID)});
+					    .restore.snapshot = TEXT(SNAPSHOT_ID)});
 }
 
 #define assert_says(text, part)                                                    \

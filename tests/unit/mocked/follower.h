@@ -244,7 +244,7 @@ static void web_update(struct service_spec *spec)
 						    .id = web()->o.id,
 						    .version = web()->o.version.index,
 						    .service = spec,
-						    .rollback = !spec}),
+						    .update.rollback = !spec}),
 		  &last);
 	table_free(&service_spec_table, spec);
 }

@@ -359,7 +359,7 @@ static void job_update(enum restart_condition restart, bool rollback)
 						    .id = job("migrate")->o.id,
 						    .version = job("migrate")->o.version.index,
 						    .service = rollback ? NULL : spec,
-						    .rollback = rollback}),
+						    .update.rollback = rollback}),
 		  &last);
 	table_free(&service_spec_table, spec);
 }
