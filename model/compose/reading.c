@@ -93,8 +93,9 @@ static int checkout_file_lacks(struct source_files *files, const char *path, str
 
 	if (!why && !strs_has(&files->missing, key))
 		strs_add(&files->missing, key);
-	return str_is_set(why) ? err_set(e, -EINVAL, "%s", why)
-			       : err_set(e, -ENOENT, "the commit has no such file");
+	if (!str_is_set(why))
+		return err_set(e, -ENOENT, "the commit has no such file");
+	return err_set(e, strcmp(why, COMPOSE_IS_DIRECTORY) == 0 ? -EISDIR : -EINVAL, "%s", why);
 }
 
 /* Returns the first of Compose's default names that the checkout has or may have. */

@@ -19,6 +19,8 @@ struct compose_binary {
 	struct bytes data;
 };
 
+#define COMPOSE_IS_DIRECTORY "it is a directory" /* a reason in `unreadable` */
+
 /*
  * Makes a source a part of a git checkout, with paths relative to its root. The reader has no
  * files, so it lists those that it lacks, and the daemon runs it again with them.

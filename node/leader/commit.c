@@ -385,6 +385,7 @@ static void file_add(struct commit_deploy *d, const char *path)
 	} else {
 		strmap_set(&d->files.unreadable, path,
 			   rc == -ENOENT     ? ""
+			   : rc == -EISDIR   ? COMPOSE_IS_DIRECTORY
 			   : rc == -EXDEV    ? "it is outside the repository"
 			   : rc == -EMSGSIZE ? "the stack's files are too large; split the stack"
 					     : strerror(-rc));

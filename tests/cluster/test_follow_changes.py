@@ -154,6 +154,12 @@ def test_an_unset_variable_fails_the_commit(shop):
     shop.push({".env": "PASSWORD=2\nUSER_NAME=shop\n"})
 
 
+def test_a_directory_named_like_the_file_of_variables_is_skipped(shop):
+    shop.follow(NEVER)
+    shop.push({**files_of(web={"image": IMAGE, "environment": {"V": "2"}, **STOPPED}), ".env/pyvenv.cfg": "home = /"})
+    assert shop.value() == "2"
+
+
 def test_a_newer_commit_cancels_a_build_and_another_leader_keeps_the_images(swarm, shop):
     def builds():
         return [inspect(shop, name)["Images"] for name in ("web", "api")]
