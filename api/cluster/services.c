@@ -335,9 +335,10 @@ static void service_update_send(struct api_req *r)
 
 static void service_rollback_ready(struct api_req *r, struct manager *m)
 {
+	struct service_spec unread = {0}; /* a rollback ignores the body */
 	struct control_request request = {0};
 
-	if (api_service_update_read(r, NULL, &request) < 0)
+	if (api_service_update_read(r, &unread, &request) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_rollback_images_check(r, m, &request, service_update_send);

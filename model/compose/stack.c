@@ -81,7 +81,7 @@ static void external_keys_check(struct compose_project *p, const struct compose_
 {
 	static const char *const naming[] = {"name", "external", "attachable", NULL};
 
-	for (size_t i = 0; i < declared->n; i++) {
+	for (size_t i = 0; declared && i < declared->n; i++) {
 		const struct compose_node *n = declared->v[i];
 
 		if (!str_has_prefix(n->key, "x-") && !str_is_one_of(n->key, naming) &&

@@ -6,6 +6,7 @@ import hashlib
 import json
 import os
 import random
+import time
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -124,6 +125,8 @@ def test_with_right_clocks_retention_keeps_what_restic_would(swarm, repository, 
     model, chance = read(repository, back_up(swarm, db, "first")), random.Random(chosen_seed())
     for _ in range(FORGET_IDS + 200):
         write(repository, model, -timedelta(days=1500 * chance.random() ** 3 + 1), numbered=False)
+    # A pause before a recent boot of this host would make the dates doubtful.
+    write(repository, model, -timedelta(seconds=time.clock_gettime(time.CLOCK_BOOTTIME)), numbered=False)
     directory = repository.path / "snapshots"
     before = {path: path.read_bytes() for path in directory.iterdir()}
     back_up(swarm, db, "second")

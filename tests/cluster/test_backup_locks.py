@@ -75,12 +75,12 @@ def test_a_verification_reads_the_index_only_under_a_lock(swarm, repository, db)
 
 
 def is_forgetting(swarm):
-    """Returns whether the leader runs `restic forget`."""
+    """Returns whether the leader runs `restic forget` and no other command, so that a request must come from it."""
+    commands = []
     for pid in restics(swarm, "m1"):
         with contextlib.suppress(OSError):
-            if b"\0forget\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
-                return True
-    return False
+            commands.append(Path(f"/proc/{pid}/cmdline").read_bytes())
+    return bool(commands) and all(b"\0forget\0" in command for command in commands)
 
 
 def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):
@@ -101,7 +101,8 @@ def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):
             wait_for("retention", arrived.is_set, LONG_S)
         before = swarm.get("m1", "/backup")["SwarmState"]
         ok(swarm, "m1", "backup", "run", "--detach", "db")
-        wait_for("the state", lambda: swarm.get("m1", "/backup")["SwarmState"] != before, 30)
+        wait_for("the state", lambda: swarm.get("m1", "/backup")["SwarmState"] != before, 30,
+                 show=lambda: (swarm.get("m1", "/backup"), db.slot()))
     finally:
         ended.set()
 
