@@ -1,8 +1,10 @@
 """The daemon's side of the Compose reader: its limits, and a reader that crashes, hangs or returns nonsense."""
 
 import json
+import resource
 import select
 import shutil
+import subprocess
 
 import clilib
 import needs
@@ -55,6 +57,7 @@ def daemon(tmp_path_factory):
 
 @pytest.mark.parametrize("script, message", [
     ("kill -KILL $$", "killed by signal 9"),
+    ("kill -ABRT $$", "256 MiB of memory"),  # as after a failed allocation
     ("exit 1", "shoal-compose failed"),
     ("exec sleep 60", "longer than 10 seconds"),  # LIMIT_READER_MS
     ("exec yes", "more than 16 MiB"),  # LIMIT_READER_OUTPUT
@@ -64,7 +67,7 @@ def daemon(tmp_path_factory):
     ("""echo '{"Services": [null]}'""", "invalid result"),
     ("""echo '{"Errors": [null]}'""", "invalid result"),
     (f"exec {READER} another", "invalid result"),
-], ids=range(10))
+], ids=range(11))
 def test_a_faulty_reader_fails_only_its_request(daemon, script, message):
     daemon.replace_reader(script)
     assert message in daemon.refusal()
@@ -110,8 +113,10 @@ def test_size_and_memory_are_limited(daemon):
     assert daemon.refusal(WEB + "\n" * (2 << 20)).startswith("413")  # LIMIT_READER_INPUT
     large = f"x-a: &a {'a' * 500000}\n"
     assert "16 MiB" in daemon.refusal(f"{large}services: {{web: {{image: web, command: [{'*a,' * 40}]}}}}")
+    assert "100000 values" in daemon.refusal(f"{large}x-b: [{'*a,' * 2000}]")
     if b"__asan_init" not in READER.read_bytes():
-        assert "256 MiB of memory" in daemon.refusal(f"{large}x-b: [{'*a,' * 2000}]")  # LIMIT_READER_MEMORY
+        with subprocess.Popen([READER, "app"], stdin=subprocess.PIPE) as reader:
+            wait_for("LIMIT_READER_MEMORY", lambda: resource.prlimit(reader.pid, resource.RLIMIT_AS)[1] == 256 << 20)
 
 
 def test_two_readers_run_and_32_requests_wait(daemon):
