@@ -1,10 +1,11 @@
 """The daemon's side of the Compose reader: its limits, and a reader that crashes, hangs or returns nonsense."""
 
 import json
-import resource
+import re
 import select
 import shutil
 import subprocess
+from pathlib import Path
 
 import clilib
 import needs
@@ -116,7 +117,8 @@ def test_size_and_memory_are_limited(daemon):
     assert "100000 values" in daemon.refusal(f"{large}x-b: [{'*a,' * 2000}]")
     if b"__asan_init" not in READER.read_bytes():
         with subprocess.Popen([READER, "app"], stdin=subprocess.PIPE) as reader:
-            wait_for("LIMIT_READER_MEMORY", lambda: resource.prlimit(reader.pid, resource.RLIMIT_AS)[1] == 256 << 20)
+            limits = Path(f"/proc/{reader.pid}/limits")
+            wait_for("LIMIT_READER_MEMORY", lambda: re.search(f"address space +{256 << 20} ", limits.read_text()))
 
 
 def test_two_readers_run_and_32_requests_wait(daemon):
