@@ -95,7 +95,8 @@ def test_a_reader_sees_that_a_commit_has_failed_but_no_quote_of_its_files(shop):
             "/follows", "/problems", f"/stacks/{shop.name}", f"/stacks/{shop.name}/versions"))
 
     shop.follow(NEVER)
-    assert "hunter3" in shop.push(compose(2, env_file=[{"path": "none", "required": False, "hunter3": 1}]))[1]  # warns
+    warned = json.dumps({**json.loads(compose(2)["compose.yaml"]), "networks": {"hunter3": {"internal": True}}})
+    assert "hunter3 is not created" in shop.push({"compose.yaml": warned})[1]
     broken, said = shop.push(compose(2, stop_grace_period="hunter2"), status=1)
     assert "hunter2" in said and "hunter2" in seen_by("deploy", Stacks=[shop.name])
     for seen in seen_by("read"), seen_by("read", Stacks=[shop.name]):

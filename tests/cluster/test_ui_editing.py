@@ -44,6 +44,11 @@ def element(page, selector):
     return wait_for(selector, lambda: page.run("return document.querySelector(arguments[0])", selector), show=page.text)
 
 
+def text_of(page, selector):
+    """Finds and reads an element in one step, because the page may replace it."""
+    return page.run("return document.querySelector(arguments[0])?.innerText ?? ''", selector)
+
+
 def value(page, selector=EDITOR):
     return element(page, selector).get_property("value")
 
@@ -327,7 +332,7 @@ configs: {{site: {{file: ./site.conf}}}}
                              (compose + "secrets: {key: {file: ./key}}", "Add secret file|under Secret values")]:
             paste(page, text)
             press(page, "Show plan")
-            wait_for(advice, lambda: re.search(advice, element(page, ".findings").text), show=page.text)
+            wait_for(advice, lambda: re.search(advice, text_of(page, ".findings")), show=page.text)
         paste(page, compose)
         press(page, "site.conf")
         paste(page, "two", cell("site.conf"))
