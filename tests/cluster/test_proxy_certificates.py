@@ -214,7 +214,7 @@ def test_faulty_ca_leaves_the_current_certificate_in_use(make_cluster):
     faults = {
         "not a JSON object": ("dir", lambda: "<html>"),
         "larger than": ("dir", lambda: " " * 100_000),
-        "invalid PEM": ("certZ", lambda: "garbage"),
+        "not in PEM format": ("certZ", lambda: "garbage"),
         "no certificate matches the private key": ("certZ", lambda: forger.cert),
         "for another name": ("certZ", lambda: forged("other.example.com")),
         "expired": ("certZ", lambda: forged(NAME, 0)),
