@@ -73,6 +73,8 @@ def test_a_slow_snapshot_disturbs_nobody(swarm, chance, seconds):
         write(swarm, leader, "small", number)
     slow_down(swarm)
     before = {node: resident_mib(swarm, node) for node in swarm.managers}
+    # The partition may have come before its first snapshot, whose buffers the other follower already has.
+    before[away] = max(mib for node, mib in before.items() if node != leader)
     swarm.tool("heal")
     wait_between(chance, 0.1, 0.8)
     swarm.tool("partition", away)
