@@ -48,8 +48,9 @@ int nl_open(int netns_fd, int protocol, int *ret_fd, struct err *e)
 	/* These are optional: they add error texts and keep long series of errors small. */
 	(void)setsockopt(fd, SOL_NETLINK, NETLINK_EXT_ACK, &on, sizeof(on));
 	(void)setsockopt(fd, SOL_NETLINK, NETLINK_CAP_ACK, &on, sizeof(on));
-	/* Makes the kernel apply the filters in dump requests. */
-	(void)setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
+	/* Makes the kernel apply the filters in dump requests. Other protocols ignore it. */
+	if (protocol == NETLINK_ROUTE)
+		(void)setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size));
 	*ret_fd = TAKE_FD(fd);
 	return 0;
