@@ -20,9 +20,7 @@
 	" WHERE NOT EXISTS (SELECT 1 FROM names"                                         \
 	" WHERE image = builds.id AND NOT " NAME_IS_RELEASED ")) AS candidate"           \
 	" WHERE NOT EXISTS (SELECT 1 FROM snapshots WHERE image = candidate.id)) "
-#define USED_BY_CONTAINER                                                                          \
-	" SET used_ns = ?2 WHERE id IN (SELECT image FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER \
-	")"
+#define USED_NOW " SET used_ns = ?2 WHERE id = ?1"
 
 /* Runs a statement with a text and a time. Returns DB_ROW, DB_DONE or -errno. */
 static int task_step(struct image_store *store, const char *sql, const char *text,
@@ -59,13 +57,23 @@ int store_build_put(struct image_store *store, const char *id, struct err *e)
 			 &(int64_t){clock_wall_ns()}, e);
 }
 
+/* A subquery would make SQLite build a temporary table, which costs more than the updates. */
 int store_task_images_used(struct image_store *store, const char *container, struct err *e)
 {
 	int64_t now_ns = clock_wall_ns();
-	int rc = task_step(store, "UPDATE task_images" USED_BY_CONTAINER, container, &now_ns, e);
+	auto_stmt *st = NULL;
+	int rc = db_query(store->db, &st, e,
+			  "SELECT image FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER,
+			  DB_TEXT(container));
 
-	return rc < 0 ? rc
-		      : task_step(store, "UPDATE builds" USED_BY_CONTAINER, container, &now_ns, e);
+	for (; rc == DB_ROW; rc = db_step(st, e)) {
+		const char *id = db_text(st, 0);
+
+		if ((rc = task_step(store, "UPDATE task_images" USED_NOW, id, &now_ns, e)) < 0 ||
+		    (rc = task_step(store, "UPDATE builds" USED_NOW, id, &now_ns, e)) < 0)
+			break;
+	}
+	return rc;
 }
 
 int store_check_unused(struct image_store *store, const struct unused_image *image, struct err *e)
