@@ -240,7 +240,7 @@ def test_host_mode_and_bridges(swarm):
 def test_tasks_without_traffic_and_the_bounds_of_a_report(swarm):
     answering(swarm, "sick", 0, ["net"], on=["==w1"], Healthcheck={"Test": ["CMD", "false"], "StartPeriod": 600 * 10**9})
     change(swarm, "/services/sick", Mode={"Replicated": {"Replicas": 1}})
-    says(swarm, "w1", "sick:80", "FAILED name", "it has not passed its health check")
+    says(swarm, "w1", "sick:80", "FAILED tasks 0 of 1", "it has not passed its health check")
     says(swarm, "m1", "sick", "waiting for its health check")
     answering(swarm, "many", 0, ports=[published(9000 + i)[0] for i in range(LIMIT_TRACE_WAYS + 1)], on=["==none"])
     change(swarm, "/services/many", Mode={"Replicated": {"Replicas": LIMIT_TRACE_TASKS + 1}})
