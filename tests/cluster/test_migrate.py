@@ -528,7 +528,8 @@ def test_an_encrypted_mesh_and_a_node_that_is_down(make_cluster):
     encrypt(new)
     assert "ingress" not in swarms.migrate("web")
 
-    swarms.service("down", "db", container=volume("rows"), task={"Placement": {"Constraints": ["node.hostname==w1"]}})
+    swarms.service("down", "db", container=volume("rows", Labels={"com.docker.stack.namespace": "down"}),
+                   task={"Placement": {"Constraints": ["node.hostname==w1"]}})
     old.tool("stop", "w1")
     wait_for("the node", lambda: "down" in [n["Status"]["State"] for n in old.get("m1", "/nodes")], 90)
     status, output = migrate(swarms.sources[:1], swarms.targets, "down")
