@@ -29,6 +29,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_SHIPPED_COPIES] = "shipped-copies",
 	[TIMER_SHIPPED_IDLE] = "shipped-idle",
 	[TIMER_SPARES] = "spares",
+	[TIMER_SPAWN] = "spawn",
 	[TIMER_PLUGIN_CALL] = "plugin-call",
 	[TIMER_PLUGIN_WAIT] = "plugin-wait",
 	[TIMER_TRANSFER_IDLE] = "transfer-idle",

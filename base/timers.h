@@ -44,6 +44,7 @@ enum timer_id {
 	TIMER_SHIPPED_COPIES,  /* time for which a deployment waits for copies of its files */
 	TIMER_SHIPPED_IDLE,    /* time after which shipped files that nothing needs are removed */
 	TIMER_SPARES,          /* time after a container's start for which spares are kept */
+	TIMER_SPAWN,           /* time that a shim has to create a container or a process */
 	TIMER_TRANSFER_IDLE,   /* time for which an export or import waits for its client */
 	TIMER_USAGE,           /* interval of a node's usage reports */
 	TIMER_VERIFICATION,    /* one second of a verification's waits for its container */

@@ -37,11 +37,13 @@
 #include "agent/network/network.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/timers.h"
 #include "model/host/proxy.h"
 #include "runtime/container/shim/shim_spare.h"
 
-#define SPAWN_MS 60000 /* how long a shim may take to create the container */
-#define WATCH_MS 1000  /* interval of start_watch() */
+/* How long a shim may take to create the container. */
+#define SPAWN_MS ((int)timer_ms(TIMER_SPAWN, 60000))
+#define WATCH_MS 1000 /* interval of start_watch() */
 #define CODE_NOT_STARTED 128
 #define STEP_WAITS 1 /* the step has arranged for a call of start_advance() */
 
@@ -376,7 +378,7 @@ static void start_watch(struct timer *t)
 {
 	struct container_live *l = t->data;
 	struct start *s = start_of(l->ops);
-	bool late = s->spawned_ms && clock_mono_ms() - s->spawned_ms >= SPAWN_MS;
+	bool late = s->spawned_ms && clock_mono_ms() - s->spawned_ms >= (uint64_t)SPAWN_MS;
 
 	if ((late || l->forced_removals) && shim_kill_hard(s->dir, 0))
 		s->aborted = late ? "its command was not executed in time; check that its mounts "

@@ -18,6 +18,7 @@ SHIM = BUILD / "bin/shoal-shim"
 # These functions of libc identify the CPU, or are chosen for it.
 DEPENDS_ON_CPU = re.compile(r"_(sse\d|ssse3|avx|evex|erms)|cpu_features|cache_?info|^(intel_check_word|handle_intel|"
                             r"handle_amd|handle_zhaoxin|update_active|__libc_start_main)")
+STEPPING_S = 600  # On a busy host, single-stepping a shim takes longer than the daemon normally waits for it.
 ALLOCATORS = {"malloc", "calloc", "realloc"}
 SYS_POLL, SYS_SYNCS = 7, (74, 75, 162, 306)  # the numbers of poll(), and of fsync() and its relatives, on x86-64
 
@@ -73,7 +74,8 @@ class ShimRun:
             self.results[name], self.profiles[name] = summarize(stepper.stdout.read())
 
     def run(self):
-        with contextlib.closing(Sandbox(timers="")) as host:
+        with contextlib.closing(Sandbox(timers=f"spawn={STEPPING_S}s")) as host:
+            host.request_s = STEPPING_S
             host.start()
             host.post("/images/load", image_archive())
             host.post("/containers/create?name=brief", {"Image": IMAGE, "Cmd": ["true"]})

@@ -76,7 +76,7 @@ class Sandbox:
     """`root` and `proc` are the sandbox's / and /proc. Process IDs are those inside it, except for `init`."""
 
     def __init__(self, timers):
-        self.timers, self.daemon, self.pid = timers, None, None
+        self.timers, self.daemon, self.pid, self.request_s = timers, None, None, DEADLINE_S
         self.ends = contextlib.ExitStack()
         self.cgroup = "shoal-test-" + uuid.uuid4().hex[:8]
         self.holder = subprocess.Popen(
@@ -126,7 +126,7 @@ class Sandbox:
         if isinstance(body, dict):
             body, headers = json.dumps(body), {"Content-Type": "application/json"}
         with contextlib.closing(Connection(self.root / "run/api.sock")) as connection:
-            connection.timeout = DEADLINE_S
+            connection.timeout = self.request_s
             with contextlib.suppress(BrokenPipeError):  # An error may arrive before the whole body is sent.
                 connection.request(method, path, body, headers or {})
             response = connection.getresponse()

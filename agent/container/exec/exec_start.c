@@ -21,8 +21,10 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"
+#include "base/timers.h"
 
-#define SPAWN_MS 60000       /* how long a shim may take to create the process */
+/* How long a shim may take to create the process. */
+#define SPAWN_MS ((int)timer_ms(TIMER_SPAWN, 60000))
 #define CODE_NOT_STARTED 126 /* as in Docker */
 #define CODE_LOST 255
 #define RECORD_MAX (1u << 20)
