@@ -87,6 +87,7 @@ static void task_add(struct session_peers *m, unsigned i, unsigned service, unsi
 	if (is_mesh(m)) {
 		p->node_number = node + 1;
 		p->routed = true;
+		*LIST_ADD(&p->routes) = (struct route_target){0};
 		return;
 	}
 	p->tunnel = address_of("198.18", node, "");

@@ -46,6 +46,7 @@ static struct session_peer *task_add(const char *id, const char *service)
 				   .node_number = 2,
 				   .running = true,
 				   .routed = true};
+	*LIST_ADD(&p->routes) = (struct route_target){0};
 	return p;
 }
 

@@ -43,8 +43,10 @@ static int task_setup(bool routed)
 	*LIST_ADD(&m.peers) = (struct session_peer){.task = xstrdup("task1"),
 						    .service_id = xstrdup("web"),
 						    .node = xstrdup("self"),
-						    .routed = routed,
-						    .route_port = routed ? ROUTE_PORT : 0};
+						    .routed = routed};
+	if (routed)
+		*LIST_ADD(&m.peers.v[m.peers.n - 1].routes) =
+			(struct route_target){.port = ROUTE_PORT};
 	assert_int_equal(engine_overlay_peers(engine, &m), 0);
 	table_done(&session_peers_table, &m);
 	c = rig_container(engine, "web.1.task1", "default");
