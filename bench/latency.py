@@ -18,7 +18,9 @@ def unit_programs(build: Path) -> Iterator[Path]:
     """Yields the unit test programs that report a latency."""
     for source in sorted(TESTS.glob("unit/**/test_*.c")):
         if "check_latency(" in source.read_text():
-            yield build / "tests/unit" / "_".join(source.relative_to(TESTS).with_suffix("").parts)
+            parts = source.relative_to(TESTS).parts
+            library = parts[:3] if parts[1] in ("builder", "runtime") else parts[:2]  # without a feature's directory
+            yield build / "tests/unit" / "_".join((*library, source.stem))
 
 
 def python_tests() -> Iterator[str]:

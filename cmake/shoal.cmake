@@ -129,11 +129,11 @@ function(shoal_library name)
 	endforeach()
 endfunction()
 
-# shoal_tests(FOLDER [SLOW] LIBS lib...): every FOLDER/test_*.c is one cmocka program. The quick tier
-# neither builds nor runs SLOW ones.
+# shoal_tests(FOLDER [SLOW] LIBS lib...): every test_*.c below FOLDER is one cmocka program, which
+# is named after FOLDER and the file. The quick tier neither builds nor runs SLOW ones.
 function(shoal_tests folder)
 	cmake_parse_arguments(ARG "SLOW" "" "LIBS" ${ARGN})
-	file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
+	file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
 	string(REPLACE "/" "_" prefix ${folder})
 	foreach(source ${sources})
 		get_filename_component(name ${source} NAME_WE)

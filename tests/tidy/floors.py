@@ -227,8 +227,11 @@ ROOMS = {
                     "stack", "migrate", "provision", "build", "ui"],
     },
 }
+# A directory with one of these names groups a feature's files. It belongs to the module above it, unless ROOMS lists it.
+FEATURE_DIRECTORIES = {"access", "backup", "balance", "container", "dispatcher", "dns", "follow", "image", "logs",
+                       "network", "placement", "proxy", "recovery", "service", "stack", "update", "volumes"}
 # Single files of a higher floor: the API stands on the faces of the engine and the manager.
-FACES = {"api": re.compile(r"^(agent/engine/engine|manager/manager)(?!_impl)(_\w+)?\.h$")}
+FACES = {"api": re.compile(r"^(agent/engine/(\w+/)?engine|manager/manager)(?!_impl)(_\w+)?\.h$")}
 
 # Headers of the system that only these folders use. The rest (tests, bench) is free.
 ONLY = [
@@ -267,7 +270,11 @@ def folder_of(name):
 
 def room_of(name):
     """The room of "floor/room/file.h" within its floor; "." for a file of the floor's own folder."""
-    return name.rpartition("/")[0][len(folder_of(name)):].strip("/") or "."
+    room = name.rpartition("/")[0][len(folder_of(name)):].strip("/")
+    parent, _, last = room.rpartition("/")
+    if last in FEATURE_DIRECTORIES and room not in ROOMS.get(folder_of(name), ()):
+        room = parent
+    return room or "."
 
 
 def room_arrow(name, target):

@@ -6,6 +6,7 @@ import re
 from fnmatch import fnmatchcase
 from functools import lru_cache
 
+from floors import room_of
 from source import functions
 
 FIELD = re.compile(r"^ \* (Input|Runs in|Covers|Dictionary|Options|Goal): (.*)", re.M)
@@ -45,8 +46,10 @@ def all_fuzzers(root):
 
 
 def select_files(root, name):
+    """Returns the named file, or the C files of the named directory and of its feature directories."""
     path = root / name
-    found = [path] if path.is_file() else sorted(path.glob("*.c"))
+    features = [file for file in path.glob("*/*.c") if room_of(str(file.relative_to(root))) == room_of(f"{name}/")]
+    found = [path] if path.is_file() else sorted([*path.glob("*.c"), *features])
     if not found:
         raise DeclarationError(f"{name} is neither a file nor a directory with C files")
     return found

@@ -14,7 +14,7 @@ import floors
 from source import FLOORS, includes
 
 # These headers are the interfaces of the engine, the manager and its controllers. Several modules implement each.
-INTERFACES = ("agent/engine/engine*.h", "manager/manager*.h", "manager/controller/controller.h")
+INTERFACES = ("agent/engine/**/engine*.h", "manager/manager*.h", "manager/controller/controller.h")
 # Calls between the files below these directories run in one direction.
 ACYCLIC = ("agent/container", "agent/network/endpoint")
 

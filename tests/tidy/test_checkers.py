@@ -69,6 +69,15 @@ def test_rooms_of_a_floor(tmp_path):
     one(floors.upward(tmp_path), "from the module attic")
 
 
+def test_a_feature_directory_has_the_rules_of_its_module():
+    assert not floors.arrow("manager/rules/backup/a.c", "manager/rules/stack/b.h")
+    assert not floors.arrow("manager/control/stack/a.c", "manager/rules/backup/b.h")
+    assert "from the module rules to control" in floors.arrow("manager/rules/stack/a.c", "manager/control/stack/b.h")
+    assert "from the module . to backup" in floors.arrow("api/image/a.c", "api/backup/b.h")
+    assert not floors.arrow("api/a.c", "agent/engine/logs/engine_logs.h")
+    assert "runs upward" in floors.arrow("api/a.c", "agent/engine/container/shim_link.h")
+
+
 def test_rooms_stand_on_one_another():
     """No two of them stand on each other, however far around."""
     for floor, rooms in floors.ROOMS.items():

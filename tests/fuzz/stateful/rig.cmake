@@ -35,7 +35,7 @@ target_link_options(stateful-rig INTERFACE
 	-Wl,--version-script=${CMAKE_CURRENT_BINARY_DIR}/stateful.map)
 
 # Scripts name the fields of messages, which the tables only number.
-file(GLOB tables ${PROJECT_SOURCE_DIR}/model/*/*.c)
+file(GLOB_RECURSE tables ${PROJECT_SOURCE_DIR}/model/*.c)
 set(members "")
 foreach(path ${tables})
 	file(READ ${path} text)
