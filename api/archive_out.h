@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "agent/engine/container/engine_archive.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_archive.h"
 
 /*
  * An engine_archive_opened callback that responds to the request `arg` with the archive or the

@@ -23,7 +23,7 @@
 #include "base/limits/token.h"
 #include "base/mem.h"
 #include "base/table/json_cost.h"
-#include "model/swarm/author.h"
+#include "model/swarm/access/author.h"
 #include "model/wire/error_code.h"
 
 struct call {

@@ -8,7 +8,7 @@
 
 #include <uv.h>
 
-#include "model/wire/compose.h"
+#include "model/wire/stack/compose.h"
 
 struct compose_call;
 

@@ -7,7 +7,7 @@
 
 #include <utlist.h>
 
-#include "agent/engine/engine_attach.h"
+#include "agent/engine/container/engine_attach.h"
 #include "api/error.h"
 #include "base/limits/engine.h"
 #include "base/mem.h"

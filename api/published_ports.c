@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "model/wire/publish_on.h"
+#include "model/wire/network/publish_on.h"
 
 void api_service_ports(const struct service_spec *spec, const struct cluster *cluster,
 		       struct engine_ports *ret)

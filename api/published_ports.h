@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_firewall.h"
+#include "agent/engine/network/engine_firewall.h"
 #include "model/host/container.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/service.h"

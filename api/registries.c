@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "api/error.h"
-#include "api/images.h"
+#include "api/image/images.h"
 #include "base/addr.h"
 #include "base/mem.h"
 #include "base/url.h"
 #include "manager/manager.h"
-#include "model/swarm/grant.h"
-#include "model/value/registry_host.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/image/registry_host.h"
 
 /* ---- Logging in ---- */
 

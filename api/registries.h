@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_pull.h"
 
 struct registry_index {
 	char *name;

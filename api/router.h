@@ -11,7 +11,7 @@
 #include "api/query.h"
 #include "base/err.h"
 #include "base/http/http_server.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 #define API_VERSION "1.55"
 #define API_VERSION_MIN "1.24"

@@ -49,7 +49,7 @@ static const struct withhold_rule {
 	{"From", NULL, "Field", TREAT_CHANGE},
 	{"To", NULL, "Field", TREAT_CHANGE},
 };
-/* The same members in the paths of model/wire/spec_diff.h. */
+/* The same members in the paths of model/wire/stack/spec_diff.h. */
 static const char *const withheld_fields[] = {".Env.", ".LogDriver.Options.",
 					      ".DriverConfig.Options."};
 /* Users choose the names within these, and nothing there is withheld. */

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 /* Returns whether callers with the role get WITHHELD in place of the values. */
 static inline bool role_gets_no_values(enum access_role role)

@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/trust.h"
-#include "model/value/log_driver.h"
+#include "model/value/logs/log_driver.h"
 
 #define CPUS 4
 #define UPLINK_MTU 1500

@@ -7,7 +7,7 @@
 
 #include "base/limits/build/build.h"
 #include "builder/run/run.h"
-#include "model/value/image_pin.h"
+#include "model/value/image/image_pin.h"
 #include "runtime/image/store/store_task.h"
 
 struct builder_thread {

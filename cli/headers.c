@@ -13,7 +13,7 @@
 #include "cli/login_dir.h"
 #include "cli/message.h"
 #include "cli/text.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 #define BLANKS " \t\r\n"
 #define CUSTOM_HEADERS "DOCKER_CUSTOM_HEADERS"

@@ -5,7 +5,7 @@
 
 #include "cli/cli.h"
 #include "cli/views.h"
-#include "model/swarm/slot_view.h"
+#include "model/swarm/volumes/slot_view.h"
 
 VIEW_LIST(slot_view);
 

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/one_off.h"
 
 #define VIEW_LIST_DEFINE(tag)                                           \

@@ -66,7 +66,7 @@ else()
 		BZip2::BZip2 PkgConfig::ZLIB PkgConfig::SECCOMP ${UNISTRING_ARCHIVE})
 endif()
 
-file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)
+file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon/*.c)
 add_executable(shoald ${shoald_sources})
 target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(shoald PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler shoal_net

@@ -2,7 +2,7 @@
  * shoal-compose: the daemon's Compose reader. See api/compose_reader.h.
  *
  * It reads a source from standard input and writes the reading to standard output, both as in
- * model/wire/compose.h. Its exit status is 0 or an errno.
+ * model/wire/stack/compose.h. Its exit status is 0 or an errno.
  */
 #include <stdio.h>
 

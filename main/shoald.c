@@ -1,7 +1,7 @@
 /*
  * shoald: the daemon that runs on each node.
  *
- * This file sets up the process and runs the event loop. main/daemon.c starts and stops the
+ * This file sets up the process and runs the event loop. main/daemon/daemon.c starts and stops the
  * components.
  */
 #include <fcntl.h>
@@ -19,11 +19,11 @@
 #include "base/spawn.h"
 #include "base/timers.h"
 #include "base/version.h"
-#include "main/daemon.h"
-#include "main/daemon_check.h"
-#include "main/daemon_flags.h"
-#include "main/daemon_programs.h"
-#include "main/daemon_turns.h"
+#include "main/daemon/daemon.h"
+#include "main/daemon/daemon_check.h"
+#include "main/daemon/daemon_flags.h"
+#include "main/daemon/daemon_programs.h"
+#include "main/daemon/daemon_turns.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/shim/shim_unit.h"
 

@@ -10,12 +10,12 @@
 #include "base/frame.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "model/swarm/access.h"
-#include "model/swarm/proxy.h"
-#include "model/swarm/repository.h"
+#include "model/swarm/access/access.h"
+#include "model/swarm/backup/repository.h"
+#include "model/swarm/follow/stack_follow.h"
+#include "model/swarm/proxy/proxy.h"
 #include "model/swarm/service.h"
-#include "model/swarm/stack_follow.h"
-#include "model/swarm/stack_record.h"
+#include "model/swarm/stack/stack_record.h"
 
 static uint64_t digest_of(const struct buf *bytes)
 {

@@ -14,7 +14,7 @@
 #include "manager/problems/notifier.h"
 #include "manager/raft/raft_link.h"
 #include "manager/replica/membership.h"
-#include "manager/session/dispatcher.h"
+#include "manager/session/dispatcher/dispatcher.h"
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
 #include "manager/session/usage.h"

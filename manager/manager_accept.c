@@ -7,7 +7,7 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/raft_link.h"
 #include "manager/data/data.h"
-#include "manager/session/dispatcher.h"
+#include "manager/session/dispatcher/dispatcher.h"
 #include "manager/join/join.h"
 #include "manager/session/services.h"
 

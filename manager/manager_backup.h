@@ -6,12 +6,12 @@
  */
 #pragma once
 
-#include "manager/rules/image_backups.h"
-#include "manager/rules/maintenance.h"
-#include "manager/rules/repository_check.h"
-#include "manager/rules/repository_keys.h"
-#include "manager/rules/stack_life.h"
-#include "model/wire/backup_api.h"
+#include "manager/rules/backup/image_backups.h"
+#include "manager/rules/backup/maintenance.h"
+#include "manager/rules/backup/repository_check.h"
+#include "manager/rules/backup/repository_keys.h"
+#include "manager/rules/stack/stack_life.h"
+#include "model/wire/backup/backup_api.h"
 #include "model/wire/recovery.h"
 
 /*

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "manager/access/access_follow.h"
-#include "manager/rules/follow_secrets.h"
-#include "manager/rules/commit_inputs.h"
-#include "manager/rules/stack_migration.h"
-#include "manager/rules/stack_results.h"
+#include "manager/rules/follow/follow_secrets.h"
+#include "manager/rules/follow/commit_inputs.h"
+#include "manager/rules/stack/stack_migration.h"
+#include "manager/rules/stack/stack_results.h"

@@ -3,4 +3,4 @@
  */
 #pragma once
 
-#include "manager/rules/removed_services.h"
+#include "manager/rules/stack/removed_services.h"

@@ -3,4 +3,4 @@
  */
 #pragma once
 
-#include "manager/rules/slot_status.h"
+#include "manager/rules/volumes/slot_status.h"

@@ -3,9 +3,9 @@
  */
 #pragma once
 
-#include "manager/rules/service_job.h"
-#include "manager/rules/service_nodes.h"
-#include "manager/rules/stack_amendment.h"
-#include "manager/rules/stack_expiry.h"
-#include "manager/rules/stack_results.h"
-#include "manager/rules/stack_sources.h"
+#include "manager/rules/service/service_job.h"
+#include "manager/rules/service/service_nodes.h"
+#include "manager/rules/stack/stack_amendment.h"
+#include "manager/rules/stack/stack_expiry.h"
+#include "manager/rules/stack/stack_results.h"
+#include "manager/rules/stack/stack_sources.h"

@@ -14,9 +14,9 @@
 #include "base/mem.h"
 #include "model/host/userns.h"
 #include "model/problem/reason.h"
-#include "model/swarm/stack_record.h"
-#include "model/value/log_driver.h"
-#include "model/value/volume_driver.h"
+#include "model/swarm/stack/stack_record.h"
+#include "model/value/logs/log_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 static bool rule_is_about_itself(const struct sched_group *g, const struct sched_rule *rule)
 {

@@ -3,7 +3,8 @@
  *
  * The caller reports nodes and the tasks that hold resources on them. The scheduler keeps running
  * totals and places one group of tasks with the same template at a time. It is deterministic and
- * uses no clock, event loop, I/O or store. manager/controller/scheduler.c connects it to the store.
+ * uses no clock, event loop, I/O or store. manager/controller/placement/scheduler.c connects it to
+ * the store.
  */
 #pragma once
 
@@ -14,7 +15,7 @@
 #include "base/buf.h"
 #include "model/swarm/node.h"
 #include "model/swarm/task_spec.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 /* A node ranks last for a template that has failed there this many times within the window. */
 #define SCHED_FAILURES 5

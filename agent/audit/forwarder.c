@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/spawn.h"
-#include "model/value/log_options.h"
+#include "model/value/logs/log_options.h"
 #include "runtime/container/shim/log_helper.h"
 #include "runtime/container/shim/log_split.h"
 

@@ -4,10 +4,10 @@
 #include "agent/build/builds.h"
 
 #include "agent/build/step.h"
-#include "agent/engine/engine_build.h"
 #include "agent/engine/engine_defaults.h"
-#include "agent/engine/engine_networks.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/image/engine_build.h"
+#include "agent/engine/image/image_event.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/image/pulls_impl.h"
 #include "base/file.h"
 #include "builder/builder.h"

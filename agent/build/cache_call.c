@@ -4,8 +4,8 @@
  * The work runs on a thread of the builder and not as a job, because the builder waits only for its
  * own threads before it closes the cache.
  */
-#include "agent/engine/engine_build.h"
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/image/engine_build.h"
 #include "builder/builder.h"
 
 typedef int cache_operation(struct build_cache *cache, const struct build_prune *which,

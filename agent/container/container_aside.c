@@ -1,10 +1,10 @@
 /*
- * Sets a task's exited container aside. See agent/engine/engine_update.h.
+ * Sets a task's exited container aside. See agent/engine/container/engine_update.h.
  */
 #include <string.h>
 
 #include "agent/container/state/container_op.h"
-#include "agent/engine/engine_update.h"
+#include "agent/engine/container/engine_update.h"
 
 struct aside {
 	struct op op;

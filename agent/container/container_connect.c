@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "agent/container/state/container_op.h"
-#include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_registration.h"
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_connect.h"
+#include "agent/engine/network/engine_registration.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/engine/engine_parts.h"
 #include "agent/engine/engine_running.h"
 #include "agent/network/network.h"

@@ -36,7 +36,7 @@
 #include "model/host/exec.h"
 #include "model/host/probe_labels.h"
 #include "model/value/labels.h"
-#include "model/value/log_driver.h"
+#include "model/value/logs/log_driver.h"
 #include "runtime/container/spec/defaults.h"
 #include "runtime/image/format/platform.h"
 

@@ -7,7 +7,7 @@
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_probe.h"
 #include "base/mem.h"
-#include "model/value/log_driver.h"
+#include "model/value/logs/log_driver.h"
 
 static void default_log_apply(const struct log_config *from, struct log_config *to)
 {

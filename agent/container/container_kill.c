@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "agent/container/container_run.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/shim_link.h"
 
 struct request {
 	struct deferred deferred;

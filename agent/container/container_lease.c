@@ -11,7 +11,7 @@
 #include "base/path/path_pattern.h"
 #include "base/str.h"
 #include "model/service/mount.h"
-#include "model/value/host_path.h"
+#include "model/value/backup/host_path.h"
 
 #define RELEASED UINT64_MAX /* the deadline of a lease that has ended */
 

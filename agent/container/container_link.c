@@ -7,7 +7,7 @@
 #include "agent/container/container_run.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/state/container_paths.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/shim_link.h"
 #include "base/log.h"
 
 #define LOST_CLEANUP_MS 10000 /* how long to wait for a lost shim's processes to exit */

@@ -16,7 +16,7 @@
 #include "agent/container/mounts/container_cleanup.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/usage/container_usage.h"
-#include "agent/engine/overlay_holds.h"
+#include "agent/engine/network/overlay_holds.h"
 #include "agent/network/network.h"
 #include "base/fs/lookup.h"
 #include "base/log.h"

@@ -13,7 +13,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/state/container_op.h"
 #include "agent/container/state/container_paths.h"
-#include "agent/engine/engine_update.h"
+#include "agent/engine/container/engine_update.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
 

@@ -1,5 +1,5 @@
 /*
- * The block I/O part of an update. See also agent/engine/engine_update.h.
+ * The block I/O part of an update. See also agent/engine/container/engine_update.h.
  *
  * A cgroup keeps a device's limit until another value is written for it, so a limit that an update
  * removes becomes an entry with the rate 0.

@@ -1,12 +1,12 @@
 /*
  * The containers that can write to some volumes: their freezes (container_freeze.c) and leases
- * (container_lease.c). The interface is agent/engine/engine_writers.h.
+ * (container_lease.c). The interface is agent/engine/volumes/engine_writers.h.
  */
 #pragma once
 
 #include "agent/container/state/container_live.h"
-#include "agent/engine/engine_writers.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/shim_link.h"
+#include "agent/engine/volumes/engine_writers.h"
 
 /* It exists only once there has been a freeze, a lease or a shutdown. */
 struct volume_gates {

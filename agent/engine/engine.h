@@ -150,7 +150,7 @@ struct container {
 	/* Its json-file log is rotated unless max-size is set. False for containers from 0.4.0. */
 	bool limits_log;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
-	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_tasks.h */
+	bool awaits_listener; /* not stored; see agent/network/overlay/balance/mesh_tasks.h */
 	enum container_phase phase;
 
 	struct container_live *live; /* runtime state, private to agent/container */

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_log_archive.h"
+#include "agent/engine/logs/engine_log_archive.h"
 #include "base/clock.h"
 #include "base/limits/ids.h"
 

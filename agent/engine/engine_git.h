@@ -2,7 +2,7 @@
  * Reads a remote git repository with the host's git, in a jail. Use it on the event loop.
  *
  * Each run has its own processes, so the caller limits how many it starts at once.
- * model/value/git_remote.h describes the URLs and credentials.
+ * model/value/follow/git_remote.h describes the URLs and credentials.
  */
 #pragma once
 

@@ -1,5 +1,5 @@
 /*
- * The shipped files (model/value/shipped.h) on this host.
+ * The shipped files (model/value/stack/shipped.h) on this host.
  *
  * Files that no version of a service or stack needs are removed LIMIT_SHIPPED_IDLE_S after they
  * were last stored or found. The caller must check that its client may deploy the source's stack.

@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "agent/engine/container/engine_stats.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_stats.h"
 #include "base/histogram.h"
 #include "base/limits/ids.h"
 #include "runtime/container/cgroup/cgroup_usage.h"

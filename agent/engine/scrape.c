@@ -8,7 +8,7 @@
 #include <ctype.h>
 #include <errno.h>
 
-#include "agent/engine/container_get.h"
+#include "agent/engine/container/container_get.h"
 #include "agent/engine/engine_impl.h"
 #include "base/http/http_client.h"
 #include "base/limits/swarm/autoscale.h"

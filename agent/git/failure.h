@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/value/git_remote.h"
+#include "model/value/follow/git_remote.h"
 
 #define GIT_FAILURE_QUOTE 140 /* bytes of git's message in ours */
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_pull.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/git.h"
 #include "base/metadata_addr.h"

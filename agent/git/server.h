@@ -8,7 +8,7 @@
 
 #include "agent/engine/engine_git.h"
 #include "agent/tool/tool.h"
-#include "model/value/git_remote.h"
+#include "model/value/follow/git_remote.h"
 
 struct git_server {
 	struct git_remote remote;

@@ -14,8 +14,8 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_sizes.h"
+#include "agent/engine/volumes/engine_mover.h"
 #include "agent/image/disk_impl.h"
 #include "base/limits/swarm/worker.h"
 #include "base/log.h"

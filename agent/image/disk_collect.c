@@ -12,7 +12,7 @@
 #include <inttypes.h>
 
 #include "agent/engine/engine_age.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/image/image_event.h"
 #include "agent/image/disk_impl.h"
 #include "agent/share/share.h"
 #include "base/limits/disk.h"

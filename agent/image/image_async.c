@@ -6,9 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/image_event.h"
 #include "runtime/image/store/store_count.h"
 
 struct image_job {

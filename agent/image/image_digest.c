@@ -1,8 +1,8 @@
 /*
- * Runs image_add_digest() as a job. See agent/engine/engine_images.h.
+ * Runs image_add_digest() as a job. See agent/engine/image/engine_images.h.
  */
-#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
+#include "agent/engine/image/engine_images.h"
 #include "runtime/image/store/store_digest.h"
 
 struct digest_job {

@@ -1,9 +1,9 @@
 /*
  * Imports a tar file as an image, using runtime/image/store/make.h.
  */
-#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/image_event.h"
 #include "base/clock.h"
 #include "builder/dockerfile/changes.h"
 #include "runtime/image/store/make.h"

@@ -1,10 +1,10 @@
 /*
  * Saves images as an archive, using runtime/image/export/save.h.
  */
-#include "agent/engine/engine_archive.h"
+#include "agent/engine/container/engine_archive.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/archive_out.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/container/archive_out.h"
+#include "agent/engine/image/image_event.h"
 #include "runtime/image/export/save.h"
 
 struct save_source {

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 
 #include "agent/engine/engine_events.h"
-#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/image_event.h"
 #include "agent/share/share.h"
 #include "base/clock.h"
 #include "base/log.h"

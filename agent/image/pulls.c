@@ -1,14 +1,14 @@
 /*
  * Image pulls.
  *
- * Each pull has its own thread and any number of subscribers. See agent/engine/engine_pull.h.
+ * Each pull has its own thread and any number of subscribers. See agent/engine/image/engine_pull.h.
  */
 #include "agent/image/pulls.h"
 
 #include <string.h>
 
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_pull.h"
 #include "agent/image/pulls_impl.h"
 #include "agent/share/share.h"
 #include "runtime/image/format/digest.h"

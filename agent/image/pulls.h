@@ -1,7 +1,7 @@
 /*
  * Startup and shutdown of the image module's registry state.
  *
- * The operations themselves are declared in agent/engine/engine_pull.h.
+ * The operations themselves are declared in agent/engine/image/engine_pull.h.
  */
 #pragma once
 

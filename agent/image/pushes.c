@@ -1,7 +1,7 @@
 /*
- * Image pushes, each on its own thread. See agent/engine/engine_push.h.
+ * Image pushes, each on its own thread. See agent/engine/image/engine_push.h.
  */
-#include "agent/engine/engine_push.h"
+#include "agent/engine/image/engine_push.h"
 
 #include "agent/engine/engine_impl.h"
 #include "agent/image/pulls_impl.h"

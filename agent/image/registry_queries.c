@@ -7,7 +7,7 @@
 #include "agent/dns/sync.h"
 #include "agent/engine/engine_query.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_pull.h"
 #include "base/job.h"
 #include "agent/image/pulls_impl.h"
 #include "base/crypt/secret_memory.h"

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "agent/engine/engine_usage.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/image/image_event.h"
 #include "base/job.h"
 #include "base/timer.h"
 

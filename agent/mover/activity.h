@@ -1,5 +1,5 @@
 /*
- * Activities: the orders (model/wire/volume_order.h) that this node is carrying out.
+ * Activities: the orders (model/wire/volumes/volume_order.h) that this node is carrying out.
  *
  * mover.c starts and stops an activity, stores it, and reports its result. An *action* does the
  * work. Use all of this on the event loop.
@@ -7,7 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_mover.h"
+#include "agent/engine/volumes/engine_mover.h"
 #include "agent/mover/mover_phase.h"
 
 /* The first frame of a STREAM_VOLUME: the connecting node's order. Actions number theirs from 2. */

@@ -16,7 +16,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/mover/backup_command.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/snapshot.h"
@@ -33,8 +33,8 @@
 #include "base/limits/swarm/tools.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "model/swarm/restic_snapshot.h"
-#include "model/value/host_path.h"
+#include "model/swarm/backup/restic_snapshot.h"
+#include "model/value/backup/host_path.h"
 
 #define PARENT_FILE "parent" /* in the copy */
 #define TAG_UNCHECKED "shoal-unchecked"

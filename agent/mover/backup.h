@@ -3,9 +3,9 @@
  */
 #pragma once
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "agent/mover/activity.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 extern const struct activity_action backup_action, fetch_action;
 

@@ -3,9 +3,9 @@
  */
 #include "agent/mover/backup_command.h"
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_exec.h"
-#include "agent/engine/engine_exec_owned.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/container/engine_exec.h"
+#include "agent/engine/container/engine_exec_owned.h"
 #include "base/limits/swarm/tools.h"
 #include "base/timer.h"
 #include "base/timers.h"

@@ -5,7 +5,7 @@
  */
 #include "agent/mover/copy_kept.h"
 
-#include "agent/engine/engine_transfer.h"
+#include "agent/engine/volumes/engine_transfer.h"
 #include "agent/mover/files/kept.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"

@@ -18,7 +18,7 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/mover/backup.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/holes.h"
@@ -32,9 +32,9 @@
 #include "base/str.h"
 #include "base/timer.h"
 #include "model/service/mount.h"
-#include "model/swarm/grant.h"
-#include "model/swarm/restic_snapshot.h"
-#include "model/value/volume_driver.h"
+#include "model/swarm/access/grant.h"
+#include "model/swarm/backup/restic_snapshot.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define SCRATCH "restored" /* in the copy */
 

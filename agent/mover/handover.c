@@ -8,9 +8,9 @@
 
 #include <sys/utsname.h>
 
-#include "agent/engine/engine_transfer.h"
-#include "agent/engine/engine_volumes.h"
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/volumes/engine_transfer.h"
+#include "agent/engine/volumes/engine_volumes.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/mover/files/binds.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/installation.h"
@@ -25,8 +25,8 @@
 #include "base/str.h"
 #include "base/timer.h"
 #include "model/service/volume_mark.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_kept.h"
 
 #define POLL_MS 100      /* while it waits for containers or a lease */
 #define RETRY_MS 5000    /* after an error */

@@ -10,7 +10,7 @@
  */
 #include <utlist.h>
 
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/mover/lease.h"
 #include "agent/mover/mover_impl.h"
 #include "base/clock_boot.h"

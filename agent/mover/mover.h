@@ -1,5 +1,5 @@
 /*
- * The mover's life cycle within the engine. Its interface is agent/engine/engine_mover.h.
+ * The mover's life cycle within the engine. Its interface is agent/engine/volumes/engine_mover.h.
  */
 #pragma once
 

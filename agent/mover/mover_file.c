@@ -14,7 +14,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "model/value/host_path.h"
+#include "model/value/backup/host_path.h"
 
 #define ORDERS_FILE ".orders" /* no copy's name begins with a dot */
 #define ORDERS_FILE_MAX (4 * (size_t)LIMIT_FRAME)

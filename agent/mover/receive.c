@@ -6,7 +6,7 @@
  */
 #include <fcntl.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/marks.h"
 #include "agent/mover/pass.h"

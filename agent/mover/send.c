@@ -9,7 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
-#include "agent/engine/engine_transfer.h"
+#include "agent/engine/volumes/engine_transfer.h"
 #include "agent/mover/files/changes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/pass.h"

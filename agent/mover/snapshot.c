@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
 
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/mirror.h"
 #include "agent/volume/mount_call.h"

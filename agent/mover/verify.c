@@ -11,9 +11,9 @@
 #include <inttypes.h>
 #include <sys/utsname.h>
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/container/engine_attach.h"
 #include "agent/engine/engine_query.h"
+#include "agent/engine/image/engine_pull.h"
 #include "agent/mover/backup.h"
 #include "agent/mover/backup_command.h"
 #include "agent/mover/files/copy.h"
@@ -31,8 +31,8 @@
 #include "base/timer.h"
 #include "base/timers.h"
 #include "model/host/health.h"
-#include "model/swarm/verification.h"
-#include "model/value/image_ref.h"
+#include "model/swarm/backup/verification.h"
+#include "model/value/image/image_ref.h"
 #include "model/value/labels.h"
 
 #define CONTAINER_PREFIX "shoal-verify-" /* the run's ID follows */

@@ -17,7 +17,7 @@
 #include "base/str.h"
 #include "model/service/mount.h"
 #include "model/service/service_data.h"
-#include "model/value/host_path.h"
+#include "model/value/backup/host_path.h"
 #include "model/value/labels.h"
 
 #define OOM_SCORE_MAX 1000

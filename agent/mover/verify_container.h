@@ -5,7 +5,7 @@
 
 #include "agent/engine/engine.h"
 #include "agent/worker/task_container.h"
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 
 /*
  * Fills the zeroed `ret` with the request for the order's container. `volumes` is the directory

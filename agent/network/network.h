@@ -3,7 +3,7 @@
  *
  * The engine opens and closes the host's networks here. The calls for individual containers come
  * from endpoint/container.h. Functions that create, list and remove networks are declared in
- * agent/engine/engine_networks.h.
+ * agent/engine/network/engine_networks.h.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /*
  * Checks the ports of a deployment against the host's firewall. See engine_firewall.h.
  */
-#include "agent/engine/engine_firewall.h"
+#include "agent/engine/network/engine_firewall.h"
 #include "agent/network/networks.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/firewall.h"

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/network/state/network_names.h"
 #include "agent/network/state/network_options.h"
 

@@ -7,10 +7,10 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/network/local/local.h"
 #include "agent/network/networks.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_store.h"

@@ -13,8 +13,8 @@
 
 #include "agent/network/endpoint/network_drift.h"
 #include "agent/network/networks.h"
-#include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"

@@ -7,7 +7,7 @@
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/networks.h"
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/network.h"

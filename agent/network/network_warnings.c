@@ -7,9 +7,9 @@
  */
 #include "agent/engine/engine_proxy.h"
 #include "agent/network/networks.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/encryption.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"
 #include "agent/network/overlay/overlay_reach.h"

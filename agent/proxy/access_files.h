@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_access_log.h"
+#include "agent/engine/logs/engine_access_log.h"
 
 #define ACCESS_DAY_S 86400
 

@@ -10,8 +10,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "agent/engine/engine_backends.h"
-#include "agent/engine/engine_peers.h"
+#include "agent/engine/network/engine_backends.h"
+#include "agent/engine/network/engine_peers.h"
 #include "agent/proxy/access_log.h"
 #include "agent/proxy/proxy_impl.h"
 #include "agent/proxy/replaced.h"

@@ -10,7 +10,7 @@
 #include "base/multimap.h"
 #include "base/timer.h"
 #include "model/proxy/update.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/proxy.h"
 #include "model/wire/usage.h"
 
 #define PROXY_ADMIN_SOCKET "admin.sock"

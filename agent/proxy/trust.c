@@ -8,7 +8,7 @@
 #include <ifaddrs.h>
 #include <string.h>
 
-#include "agent/engine/engine_peers.h"
+#include "agent/engine/network/engine_peers.h"
 #include "agent/proxy/proxy.h"
 #include "agent/proxy/proxy_impl.h"
 #include "base/file.h"

@@ -3,14 +3,14 @@
  */
 #include "agent/restic/access.h"
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "agent/restic/report.h"
 #include "agent/restic/url.h"
 #include "agent/tool/tool.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
 #include "base/text/lines.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 /* Many others would make restic or the loader run a program, or read another file. */
 static const char *const credentials[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/swarm/repository.h"
+#include "model/swarm/backup/repository.h"
 
 #define RESTIC_CA_DIR "/secrets/ca" /* in the jail; restic adds its roots to the host's */
 

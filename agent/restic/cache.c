@@ -16,7 +16,7 @@
 #include "base/fs/below.h"
 #include "base/limits/swarm/tools.h"
 #include "base/str.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_snapshot.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/usage.h"
 

@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/tools.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 #define BOOT_ID_BYTES 64
 

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 
 /* The file in the jail that has `new_password`. */
 #define RESTIC_NEW_PASSWORD_FILE "/secrets/new-password"

@@ -1,21 +1,21 @@
 /*
- * Streams images between the image store and restic. See agent/engine/engine_restic_image.h.
+ * Streams images between the image store and restic. See agent/engine/backup/engine_restic_image.h.
  *
  * A thread writes or reads the archive at one end of a socket pair, and restic has the other end.
  * The first failure of either stops both, and the run ends once both have.
  */
 #include <sys/socket.h>
 
-#include "agent/engine/engine_pull.h"
-#include "agent/engine/engine_restic.h"
-#include "agent/engine/engine_restic_image.h"
-#include "agent/engine/image_event.h"
+#include "agent/engine/backup/engine_restic.h"
+#include "agent/engine/backup/engine_restic_image.h"
+#include "agent/engine/image/engine_pull.h"
+#include "agent/engine/image/image_event.h"
 #include "agent/restic/cache.h"
 #include "base/crypt/secret_memory.h"
 #include "base/hex.h"
 #include "base/str.h"
-#include "model/swarm/restic_snapshot.h"
-#include "model/value/shipped.h"
+#include "model/swarm/backup/restic_snapshot.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/image/export/save.h"
 #include "runtime/image/store/store_hold.h"
 

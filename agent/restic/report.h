@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 
 #define RESTIC_HOST_BYTES 64
 #define RESTIC_SHORT_ID_LEN 8

@@ -1,5 +1,6 @@
 /*
- * Runs restic's commands. See agent/engine/engine_restic.h, and README.md for locks and the cache.
+ * Runs restic's commands. See agent/engine/backup/engine_restic.h, and README.md for locks and the
+ * cache.
  */
 #include <fcntl.h>
 #include <inttypes.h>

@@ -6,7 +6,7 @@
  */
 #include "agent/session/data_access.h"
 
-#include "agent/engine/engine_access_log.h"
+#include "agent/engine/logs/engine_access_log.h"
 #include "base/clock.h"
 #include "base/limits/swarm/stream.h"
 #include "base/str.h"

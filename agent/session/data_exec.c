@@ -14,8 +14,8 @@
 #include <signal.h>
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/container/engine_exec.h"
 #include "agent/session/data_stream.h"
 #include "base/limits/swarm/service.h"
 #include "base/limits/swarm/stream.h"

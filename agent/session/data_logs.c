@@ -18,11 +18,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
+#include "agent/engine/container/engine_attach.h"
 #include "agent/engine/engine_events.h"
-#include "agent/engine/engine_log_archive.h"
-#include "agent/engine/engine_log_gaps.h"
-#include "agent/engine/engine_logs.h"
+#include "agent/engine/logs/engine_log_archive.h"
+#include "agent/engine/logs/engine_log_gaps.h"
+#include "agent/engine/logs/engine_logs.h"
 #include "agent/session/data_access.h"
 #include "agent/session/data_stream.h"
 #include "base/clock.h"

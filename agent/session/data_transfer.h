@@ -1,12 +1,12 @@
 /*
- * The agent's relay for transfers (model/wire/transfer.h).
+ * The agent's relay for transfers (model/wire/volumes/transfer.h).
  *
  * It connects to the requesting manager, presents its ticket, and joins the stream to a server.
  */
 #pragma once
 
 #include "agent/session/data_stream.h"
-#include "model/wire/transfer.h"
+#include "model/wire/volumes/transfer.h"
 
 struct engine;
 

@@ -13,7 +13,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 
 #define REDIAL_MIN_MS 100
 #define REDIAL_MAX_MS 8000

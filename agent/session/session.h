@@ -67,7 +67,8 @@ struct session_client_ops {
 	/* Delivers all of this node's volume orders, which are wiped after the call. May be NULL.
 	 */
 	void (*volumes)(void *arg, const struct volume_orders *o);
-	/* Delivers another node's trace request or response (model/wire/trace.h). May be NULL. */
+	/* Delivers another node's trace request or response (model/wire/network/trace.h). May be
+	 * NULL. */
 	void (*trace)(void *arg, const struct trace_note *n);
 	/* A manager rejected this node or was unreachable. This is for logging. */
 	void (*refused)(void *arg, const struct err *why);

@@ -1,5 +1,5 @@
 /*
- * Queries a manager for the volumes that no service mounts (model/wire/volume_query.h).
+ * Queries a manager for the volumes that no service mounts (model/wire/volumes/volume_query.h).
  *
  * Queries wait in a queue, and only one message of the first is outstanding. A new session repeats
  * that message.
@@ -9,7 +9,7 @@
 #include "agent/session/session_impl.h"
 #include "base/limits/swarm/volume_query.h"
 #include "base/mem.h"
-#include "model/wire/volume_query.h"
+#include "model/wire/volumes/volume_query.h"
 
 struct unused_query {
 	struct strs names, unused;

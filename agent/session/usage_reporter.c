@@ -3,8 +3,8 @@
  */
 #include "agent/session/usage_reporter.h"
 
-#include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_usage.h"
+#include "agent/engine/logs/engine_log_archive.h"
 #include "base/clock.h"
 #include "base/limits/monitoring.h"
 #include "base/mem.h"

@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "agent/engine/engine_events.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/timer.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define COLLECT_MS 1000
 

@@ -2,14 +2,15 @@
  * Keeps the digest of this node's named volumes that its description includes.
  *
  * Managers use it to decide whether the sticky bindings of a removed service still lead to data
- * (model/swarm/bindings.h). Most changes are collected for a second before the next listing.
+ * (model/swarm/volumes/bindings.h). Most changes are collected for a second before the next
+ * listing.
  */
 #pragma once
 
 #include <uv.h>
 
 #include "agent/engine/engine.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 struct volume_reporter;
 

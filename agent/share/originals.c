@@ -4,7 +4,7 @@
  */
 #include "agent/engine/engine_shipped.h"
 #include "agent/share/share_impl.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/image/store/store_task.h"
 
 struct originals_job {

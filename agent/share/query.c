@@ -1,6 +1,6 @@
 /*
  * Requests to the managers that are repeated until the response arrives. See share.h and
- * agent/engine/engine_share.h.
+ * agent/engine/image/engine_share.h.
  */
 #include <string.h>
 #include <utlist.h>

@@ -2,7 +2,7 @@
  * Seeds images to the nodes that the leader has authorized.
  *
  * A layer is sent from the store, or while it is still being downloaded. Each request has its own
- * thread. See share_impl.h and agent/engine/engine_share.h.
+ * thread. See share_impl.h and agent/engine/image/engine_share.h.
  */
 #include <fcntl.h>
 #include <string.h>

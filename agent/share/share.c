@@ -1,7 +1,7 @@
 /*
  * The connection to the swarm: dispatches the leader's orders, and wakes the event loop.
  *
- * See share.h and agent/engine/engine_share.h.
+ * See share.h and agent/engine/image/engine_share.h.
  */
 #include <string.h>
 #include <time.h>

@@ -1,11 +1,11 @@
 /*
  * Image sharing between nodes, as agent/image uses it.
  *
- * The interface to the swarm is agent/engine/engine_share.h. Call both on the event loop.
+ * The interface to the swarm is agent/engine/image/engine_share.h. Call both on the event loop.
  */
 #pragma once
 
-#include "agent/engine/engine_share.h"
+#include "agent/engine/image/engine_share.h"
 #include "runtime/registry/pull/fetch.h"
 
 struct engine;

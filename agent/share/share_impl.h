@@ -9,10 +9,10 @@
 #include <stdatomic.h>
 
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_share.h"
+#include "agent/engine/image/engine_share.h"
 #include "agent/share/share.h"
 #include "base/timer.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 /* A pending pull. The share's lock protects all members but the first three. */
 struct pending {

@@ -1,13 +1,13 @@
 /*
  * Resolves a tag for the leader, on this node or at its registry.
  *
- * The leader uses the result to pin the tag (model/value/image_pin.h).
+ * The leader uses the result to pin the tag (model/value/image/image_pin.h).
  */
 #include <string.h>
 #include <utlist.h>
 
-#include "agent/engine/engine_images.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/engine_pull.h"
 #include "agent/share/share_impl.h"
 #include "base/log.h"
 

@@ -10,11 +10,11 @@
 #include <sys/stat.h>
 
 #include "agent/container/state/container_paths.h"
-#include "agent/engine/engine_task_volumes.h"
+#include "agent/engine/volumes/engine_task_volumes.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_local.h"
 #include "base/str.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 struct network_check {
 	struct job job;

@@ -11,8 +11,8 @@
 
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/state/container_op.h"
-#include "agent/engine/engine_plugins.h"
-#include "agent/engine/engine_task_volumes.h"
+#include "agent/engine/volumes/engine_plugins.h"
+#include "agent/engine/volumes/engine_task_volumes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/volume/volume_baseline.h"
 #include "agent/volume/volume_claims.h"
@@ -21,9 +21,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_driver.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_driver.h"
+#include "model/value/volumes/volume_kept.h"
 
 enum unnamed_action {
 	UNNAMED_STAY,

@@ -12,7 +12,7 @@
 #include "base/limits/snapshot.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "model/swarm/slot_data.h"
+#include "model/swarm/volumes/slot_data.h"
 
 static int lock_take(const char *dir, int operation)
 {

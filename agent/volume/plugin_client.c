@@ -13,7 +13,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/volume.h"
 #include "base/timers.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define MEDIA_TYPE "application/vnd.docker.plugins.v1.2+json"
 #define AWAIT_POLL_MS 100

@@ -19,7 +19,7 @@
 #include "base/str.h"
 #include "base/text/encoding.h"
 #include "base/url.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 /* ---- Scanning ---- */
 

@@ -17,7 +17,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/volume.h"
 #include "base/log.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 struct journal_entry {
 	char *driver, *volume;

@@ -6,11 +6,11 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "agent/engine/engine_plugins.h"
+#include "agent/engine/volumes/engine_plugins.h"
 #include "base/file.h"
 #include "base/fs/lookup.h"
 #include "base/log.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define SCAN_MS 1000
 #define PROBE_SCANS 3 /* scans between two probes of a ready plugin */

@@ -1,9 +1,9 @@
 /*
- * The server's end of a transfer (model/wire/transfer.h), with blocking calls for a thread.
+ * The server's end of a transfer (model/wire/volumes/transfer.h), with blocking calls for a thread.
  */
 #pragma once
 
-#include "model/wire/transfer.h"
+#include "model/wire/volumes/transfer.h"
 
 struct transfer_pipe;
 

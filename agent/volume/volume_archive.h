@@ -12,7 +12,7 @@
 #pragma once
 
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/transfer_pipe.h"
 
 #define ARCHIVE_LABELS "SHOAL.volume="  /* a struct volume_archive follows, as JSON */

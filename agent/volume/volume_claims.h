@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_volume_use.h"
+#include "agent/engine/volumes/engine_volume_use.h"
 #include "base/err.h"
 #include "base/table/table.h"
 

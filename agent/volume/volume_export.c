@@ -6,7 +6,7 @@
 #include <string.h>
 #include <zlib.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"

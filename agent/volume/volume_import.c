@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_extract.h"
 #include "agent/volume/volume_local.h"
@@ -18,8 +18,8 @@
 #include "base/fs/below.h"
 #include "base/limits/tar.h"
 #include "base/log.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_kept.h"
 #include "runtime/image/layer/blob.h"
 
 struct importing {

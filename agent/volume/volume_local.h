@@ -8,7 +8,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 
 #define VOLUME_ABOUT "volume.json"
 

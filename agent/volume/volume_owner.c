@@ -7,14 +7,14 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"
 #include "base/str.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_driver.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_driver.h"
+#include "model/value/volumes/volume_kept.h"
 
 static bool mounts_the_same(const struct volume *a, const struct volume *b)
 {

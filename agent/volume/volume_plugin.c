@@ -17,7 +17,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/volume.h"
 #include "base/log.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 static void volume_done(struct volume *v)
 {

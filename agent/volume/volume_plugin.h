@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/plugins.h"
 
 /* Returns whether a plugin's volume may have this name. Unlike local names, it may hold slashes. */

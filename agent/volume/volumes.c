@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_plugins.h"
+#include "agent/engine/volumes/engine_plugins.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
@@ -26,8 +26,8 @@
 #include "base/id.h"
 #include "base/str.h"
 #include "model/service/mount.h"
-#include "model/value/volume_driver.h"
-#include "model/value/volume_kept.h"
+#include "model/value/volumes/volume_driver.h"
+#include "model/value/volumes/volume_kept.h"
 
 #define T struct volume_usage
 static const struct field volume_usage_fields[] = {

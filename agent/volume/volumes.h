@@ -4,7 +4,7 @@
 #pragma once
 
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 
 /*
  * Creates the volume unless it exists. `spec` may lack a driver, which then is the one that has the

@@ -9,14 +9,14 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_backends.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/network/engine_backends.h"
 #include "agent/engine/engine_disk.h"
-#include "agent/engine/engine_encryption.h"
+#include "agent/engine/network/engine_encryption.h"
 #include "agent/engine/engine_events.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_update.h"
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/container/engine_update.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
 #include "agent/worker/task_volumes.h"
@@ -27,7 +27,7 @@
 #include "model/service/mount.h"
 #include "model/host/health.h"
 #include "model/problem/reason.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 struct runner_engine {
 	struct engine *engine;

@@ -7,12 +7,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
+#include "agent/engine/network/engine_connect.h"
 #include "base/limits/template.h"
 #include "base/mem.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/network.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 #include "model/host/task_rights.h"
 #include "model/service/swap.h"
 #include "model/value/labels.h"

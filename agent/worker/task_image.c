@@ -6,14 +6,14 @@
 #include <string.h>
 
 #include "agent/engine/engine_disk.h"
-#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_pull.h"
-#include "agent/engine/engine_share.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/engine_pull.h"
+#include "agent/engine/image/engine_share.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "model/wire/share.h"
 
 #define PROGRESS_MS 3000 /* between progress reports, each of which costs a Raft write */

@@ -1,8 +1,9 @@
 /*
  * Makes a task's image available on this host.
  *
- * For a tag, it first gets the pin (model/value/image_pin.h) from the template or the managers. A
- * missing image is pulled from other nodes or from its registry. Call this on the event loop.
+ * For a tag, it first gets the pin (model/value/image/image_pin.h) from the template or the
+ * managers. A missing image is pulled from other nodes or from its registry. Call this on the event
+ * loop.
  */
 #pragma once
 

@@ -8,14 +8,14 @@
 #include <string.h>
 
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_task_volumes.h"
+#include "agent/engine/volumes/engine_task_volumes.h"
 #include "base/limits/swarm/worker.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "base/timer.h"
 #include "model/service/service_data.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_kept.h"
 
 struct task_volumes {
 	struct engine *engine;

@@ -19,7 +19,7 @@
 #include "model/problem/reason.h"
 #include "model/service/mount.h"
 #include "model/swarm/status_codes.h"
-#include "model/value/port_list.h"
+#include "model/value/network/port_list.h"
 
 #define RETRY_MS 1000      /* delay before a transient failure is retried */
 #define WRITER_POLL_MS 100 /* between two checks whether another writer has exited */

@@ -17,7 +17,7 @@
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
 #include "model/service/service_data.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
 
 /* Returns the sticky mode of the task's service, provided that the task stores data. */

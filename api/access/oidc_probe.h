@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 struct engine;
 

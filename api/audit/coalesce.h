@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 
 struct tally;
 

@@ -11,7 +11,7 @@
 #include <sys/types.h>
 
 #include "base/limits/swarm/audit.h"
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 
 enum { JOURNAL_RETAINED, JOURNAL_PREVIOUS, JOURNAL_CURRENT, JOURNAL_FILES };
 

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "api/audit/audit.h"
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 
 struct audit_stream;
 struct store;

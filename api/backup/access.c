@@ -1,10 +1,10 @@
 /*
- * Opening a repository, and deriving its keys. See access.h and model/swarm/repository.h.
+ * Opening a repository, and deriving its keys. See access.h and model/swarm/backup/repository.h.
  */
 #include "api/backup/access.h"
 
 #include "api/call.h"
-#include "api/cluster/slots.h"
+#include "api/cluster/volumes/slots.h"
 #include "api/error.h"
 #include "base/crypt/crypto.h"
 #include "base/crypt/password.h"
@@ -13,7 +13,7 @@
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 #include "base/url.h"
-#include "model/value/restic_password.h"
+#include "model/value/backup/restic_password.h"
 
 /* ---- The body ---- */
 

@@ -3,12 +3,12 @@
  */
 #include "api/backup/check_run.h"
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 #include "manager/manager_backup.h"
-#include "model/swarm/restic_findings.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_findings.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 enum check_step {
 	STEP_PACKS,     /* scheduled: counts the packs */

@@ -9,7 +9,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "model/value/restic_password.h"
+#include "model/value/backup/restic_password.h"
 
 /* ---- Commands ---- */
 

@@ -10,7 +10,7 @@
 #include "api/backup/keys.h"
 #include "api/backup/rebuild_images.h"
 #include "api/backup/state.h"
-#include "api/cluster/backup.h"
+#include "api/cluster/recovery/backup.h"
 #include "api/error.h"
 #include "api/routes.h"
 #include "base/clock.h"

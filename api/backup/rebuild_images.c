@@ -8,10 +8,10 @@
 
 #include <sys/utsname.h>
 
-#include "agent/engine/engine_restic_image.h"
+#include "agent/engine/backup/engine_restic_image.h"
 #include "api/error.h"
 #include "base/str.h"
-#include "model/value/image_pin.h"
+#include "model/value/image/image_pin.h"
 
 /* Returns the image's newest snapshot that precedes `before`, which may be NULL, or else NULL. */
 static const char *snapshot_before(const struct restic_snapshots *list, const char *image,

@@ -3,8 +3,8 @@
  */
 #include "api/backup/request.h"
 
+#include "agent/engine/backup/engine_restic_image.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_restic_image.h"
 #include "api/backup/check_run.h"
 #include "api/error.h"
 #include "base/clock.h"

@@ -6,11 +6,11 @@
  */
 #pragma once
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "api/cluster/swarm.h"
 #include "api/progress.h"
 #include "manager/manager_backup.h"
-#include "model/swarm/restic_key.h"
+#include "model/swarm/backup/restic_key.h"
 
 struct backup_request;
 typedef void backup_step(struct backup_request *b);

@@ -10,13 +10,13 @@
 #include "api/backup/foreign.h"
 #include "api/backup/keys.h"
 #include "api/backup/rebuild.h"
-#include "api/cluster/slots.h"
+#include "api/cluster/volumes/slots.h"
 #include "api/error.h"
 #include "api/query.h"
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "model/swarm/verification.h"
+#include "model/swarm/backup/verification.h"
 
 /* ---- The repository ---- */
 

@@ -7,7 +7,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "model/wire/backup.h"
+#include "model/wire/backup/backup.h"
 
 static int state_feed(void *load, const void *p, size_t n, struct err *e)
 {

@@ -5,7 +5,7 @@
  */
 #include "api/build/buildkit.h"
 
-#include "agent/engine/engine_build.h"
+#include "agent/engine/image/engine_build.h"
 #include "api/build/build_audit.h"
 #include "api/error.h"
 #include "base/http/http_upgrade.h"

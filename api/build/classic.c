@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_build.h"
+#include "agent/engine/image/engine_build.h"
 #include "api/build/build_audit.h"
 #include "api/build/classic_options.h"
 #include "api/build/classic_output.h"

@@ -13,7 +13,7 @@
 #include "base/table/json_cost.h"
 #include "base/text/base64.h"
 #include "model/swarm/task_spec.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/registry_host.h"
 
 #define REMOTE_SESSION "client-session" /* the context is a directory that the session offers */
 #define REMOTE_UPLOAD "upload-request"  /* the context arrives in a second request */

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_build.h"
+#include "agent/engine/image/engine_build.h"
 #include "api/error.h"
 #include "api/prune.h"
 #include "base/clock.h"

@@ -7,7 +7,7 @@
 #include "api/query.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 #include "model/value/identity.h"
 
 static bool refs_name(const struct strs *refs, const char *identity)

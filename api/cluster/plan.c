@@ -1,7 +1,8 @@
 /*
  * Handlers for plans, which are dry runs of changes to services.
  *
- * These routes are Shoal's extension to the Engine API. Their bodies are in model/wire/plan.h.
+ * These routes are Shoal's extension to the Engine API. Their bodies are in
+ * model/wire/stack/plan.h.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -11,7 +12,7 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/wire/grants.h"
 
 /* A plan that is being computed for a request. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define OWNERS_SAMPLED 16 /* services or nodes whose tasks are counted for an estimate */
 

@@ -4,12 +4,12 @@
  */
 #include <string.h>
 
-#include "api/cluster/rollback_images.h"
-#include "api/cluster/service_history.h"
+#include "api/cluster/update/rollback_images.h"
+#include "api/cluster/update/service_history.h"
 #include "api/cluster/service_status.h"
-#include "api/cluster/slots.h"
+#include "api/cluster/volumes/slots.h"
 #include "api/cluster/spec_compat.h"
-#include "api/cluster/log_search.h"
+#include "api/cluster/logs/log_search.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/extension.h"
@@ -23,11 +23,11 @@
 #include "base/text/nickname.h"
 #include "model/service/schedule.h"
 #include "model/service/service_data.h"
-#include "model/swarm/deployment.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/update/deployment.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
-#include "model/wire/service_link_local.h"
+#include "model/wire/network/service_link_local.h"
 
 /* A service in a response. Its members are borrowed from the store. */
 struct service_view {

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "api/cluster/encryption.h"
-#include "api/cluster/unlock.h"
+#include "api/cluster/recovery/unlock.h"
 #include "api/error.h"
 #include "api/query.h"
 #include "base/crypt/x509.h"

@@ -11,8 +11,8 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/container/engine_exec.h"
 #include "api/cluster/swarm.h"
 #include "api/cluster/task_forward.h"
 #include "api/container/containers.h"

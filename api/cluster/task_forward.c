@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
+#include "agent/engine/container/engine_attach.h"
 #include "api/container/containers.h"
 #include "base/limits/daemon.h"
 #include "base/limits/forward.h"

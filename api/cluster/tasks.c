@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "api/cluster/spec_compat.h"
-#include "api/cluster/log_search.h"
+#include "api/cluster/logs/log_search.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -15,9 +15,9 @@
 #include "base/mem.h"
 #include "base/strset.h"
 #include "model/service/schedule.h"
-#include "model/swarm/deployment.h"
-#include "model/wire/frontend.h"
-#include "model/wire/log_archive.h"
+#include "model/swarm/update/deployment.h"
+#include "model/wire/network/frontend.h"
+#include "model/wire/logs/log_archive.h"
 
 /* Networks within a task use swarmkit's format, in which drivers are objects. All is borrowed. */
 struct ipam_view {

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
+#include "agent/engine/network/engine_connect.h"
 #include "api/compose_wait.h"
 #include "api/container/containers.h"
 #include "api/container/containers_archive.h"

@@ -5,10 +5,10 @@
  */
 #pragma once
 
+#include "agent/engine/container/engine_exec.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_exec.h"
-#include "agent/engine/engine_logs.h"
 #include "agent/engine/engine_sizes.h"
+#include "agent/engine/logs/engine_logs.h"
 #include "api/error.h"
 #include "api/query.h"
 #include "api/router.h"

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_copy.h"
+#include "agent/engine/container/engine_copy.h"
 #include "api/container/containers.h"
 #include "base/clock.h"
 #include "base/http/http_direct.h"

@@ -7,9 +7,9 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_exec.h"
-#include "agent/engine/engine_logs.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/container/engine_exec.h"
+#include "agent/engine/logs/engine_logs.h"
 #include "api/container/containers.h"
 #include "api/container/detach_keys.h"
 #include "api/container/websocket.h"

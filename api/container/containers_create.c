@@ -7,14 +7,14 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "agent/engine/container/engine_update.h"
 #include "agent/engine/engine_probe.h"
-#include "agent/engine/engine_update.h"
 #include "api/call.h"
 #include "api/container/containers.h"
 #include "api/published_ports.h"
 #include "base/mem.h"
 #include "model/audit/changes.h"
-#include "model/value/endpoint_options.h"
+#include "model/value/network/endpoint_options.h"
 
 #define ETH0 ".eth0." /* in the name of a sysctl */
 

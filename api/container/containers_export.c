@@ -5,11 +5,11 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_archive.h"
-#include "agent/engine/engine_images.h"
+#include "agent/engine/container/engine_archive.h"
+#include "agent/engine/image/engine_images.h"
 #include "api/archive_out.h"
 #include "api/container/containers.h"
-#include "api/images.h"
+#include "api/image/images.h"
 #include "base/mem.h"
 
 void container_export_handler(struct api_req *r)

@@ -3,9 +3,9 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "agent/engine/engine_sizes.h"
+#include "agent/engine/network/engine_connect.h"
 #include "api/container/containers.h"
 #include "api/shape.h"
 #include "base/mem.h"

@@ -6,10 +6,10 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_images.h"
 #include "agent/engine/engine_running.h"
 #include "agent/engine/engine_sizes.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/network/engine_connect.h"
 #include "api/container/containers.h"
 #include "api/container/containers_ports.h"
 #include "base/clock.h"

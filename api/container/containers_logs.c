@@ -6,8 +6,8 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_logs.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/logs/engine_logs.h"
 #include "api/container/containers.h"
 #include "api/container/log_out.h"
 #include "api/json_stream.h"

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
+#include "agent/engine/network/engine_connect.h"
 #include "base/mem.h"
 #include "base/parse.h"
 

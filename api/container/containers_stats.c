@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_stats.h"
+#include "agent/engine/container/engine_stats.h"
 #include "api/container/containers.h"
 #include "base/limits/daemon.h"
 #include "base/limits/stats.h"

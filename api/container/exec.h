@@ -6,8 +6,8 @@
  */
 #pragma once
 
+#include "agent/engine/container/engine_exec.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_exec.h"
 #include "api/router.h"
 
 /*

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_attach.h"
+#include "agent/engine/container/engine_attach.h"
 #include "api/container/containers.h"
 #include "api/json_stream.h"
 #include "base/clock.h"

@@ -2,8 +2,8 @@
  * Writes log entries to a client.
  *
  * Entries use Docker's stream framing unless the process has a terminal or the client asks for
- * JSON. Container logs (containers_logs.c) and service logs (api/cluster/service_logs.c) share this
- * code.
+ * JSON. Container logs (containers_logs.c) and service logs (api/cluster/logs/service_logs.c) share
+ * this code.
  */
 #pragma once
 

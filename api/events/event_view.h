@@ -6,7 +6,7 @@
 #include "agent/engine/engine.h"
 #include "agent/engine/engine_events.h"
 #include "api/query.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 /* The filter keys that GET /events accepts, NULL-terminated. */
 extern const char *const event_filter_keys[];

@@ -14,7 +14,7 @@
 #include "base/str.h"
 #include "manager/manager.h"
 #include "model/service/deployment_rules.h"
-#include "model/swarm/slot_data.h"
+#include "model/swarm/volumes/slot_data.h"
 
 struct swarm_events {
 	struct engine *engine;

@@ -6,7 +6,7 @@
 
 #include "agent/engine/engine.h"
 #include "base/http/http_server.h"
-#include "model/wire/transfer.h"
+#include "model/wire/volumes/transfer.h"
 
 /* Receives a response, and must call its `done`; or NULL and the error. */
 typedef void (*inventory_ready)(void *arg, const struct http_pull *json, const struct err *e);

@@ -7,7 +7,7 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
+#include "agent/engine/network/engine_connect.h"
 #include "agent/engine/engine_defaults.h"
 #include "api/engine_api.h"
 #include "api/call.h"

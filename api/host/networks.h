@@ -6,7 +6,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_networks.h"
 #include "api/cluster/selection.h"
 #include "api/cluster/swarm.h"
 #include "model/swarm/network.h"

@@ -7,8 +7,8 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_connect.h"
+#include "agent/engine/network/engine_networks.h"
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/query.h"

@@ -7,7 +7,7 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_trace.h"
+#include "agent/engine/network/engine_trace.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/host/inventory.h"
@@ -16,8 +16,8 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/limits/network/balancer.h"
-#include "model/swarm/author.h"
-#include "model/wire/frontend.h"
+#include "model/swarm/access/author.h"
+#include "model/wire/network/frontend.h"
 
 static char *trace_name_of(void *arg, const char *id)
 {

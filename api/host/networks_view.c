@@ -1,14 +1,14 @@
 /*
  * Iteration over networks, and their JSON in the Engine API. See networks.h.
  */
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_networks.h"
 #include "api/host/networks.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_running.h"
+#include "agent/engine/network/engine_connect.h"
 #include "api/host/networks_overlay.h"
 #include "api/shape.h"
 #include "base/mem.h"

@@ -11,14 +11,14 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "agent/engine/engine_build.h"
-#include "agent/engine/engine_images.h"
-#include "agent/engine/engine_log_archive.h"
+#include "agent/engine/image/engine_build.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/logs/engine_log_archive.h"
 #include "agent/engine/engine_sizes.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "api/container/containers.h"
 #include "api/error.h"
-#include "api/images.h"
+#include "api/image/images.h"
 #include "api/query.h"
 #include "api/host/inventory.h"
 #include "api/host/system.h"

@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "agent/engine/engine_defaults.h"
-#include "agent/engine/engine_devices.h"
-#include "agent/engine/engine_images.h"
+#include "agent/engine/container/engine_devices.h"
+#include "agent/engine/image/engine_images.h"
 #include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_usage.h"
-#include "agent/engine/engine_firewall.h"
+#include "agent/engine/network/engine_firewall.h"
 #include "api/error.h"
 #include "api/host/system.h"
 #include "api/registries.h"
@@ -23,7 +23,7 @@
 #include "base/limits/daemon.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/value/log_driver.h"
+#include "model/value/logs/log_driver.h"
 
 #define T struct swarm_peer
 static const struct field swarm_peer_fields[] = {

@@ -4,8 +4,8 @@
  * Only a relay requests an inventory, so acknowledgements never arrive synchronously. Each one
  * causes the next piece to be rendered.
  */
-#include "agent/engine/engine_forward.h"
-#include "agent/engine/engine_transfer.h"
+#include "agent/engine/network/engine_forward.h"
+#include "agent/engine/volumes/engine_transfer.h"
 #include "api/host/inventory.h"
 #include "api/host/transfers.h"
 #include "base/limits/daemon.h"

@@ -16,8 +16,8 @@
 #include "base/limits/transfer.h"
 #include "base/log.h"
 #include "manager/manager_transfer.h"
-#include "model/swarm/author.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/author.h"
+#include "model/swarm/access/grant.h"
 
 #define FRAME_OUTPUT 1
 #define FRAME_ERROR 3

@@ -1,10 +1,10 @@
 /*
- * The routes that are transfers (model/wire/transfer.h), and this host's servers for them.
+ * The routes that are transfers (model/wire/volumes/transfer.h), and this host's servers for them.
  */
 #pragma once
 
 #include "api/cluster/swarm.h"
-#include "model/wire/transfer.h"
+#include "model/wire/volumes/transfer.h"
 
 void api_transfers_add(struct api_router *r, struct api_swarm *swarm);
 /*

@@ -6,10 +6,10 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_plugins.h"
-#include "agent/engine/engine_volume_use.h"
+#include "agent/engine/volumes/engine_plugins.h"
+#include "agent/engine/volumes/engine_volume_use.h"
 #include "agent/engine/engine_sizes.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/host/inventory.h"
@@ -19,9 +19,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/manager.h"
-#include "model/value/volume_kept.h"
+#include "model/value/volumes/volume_kept.h"
 #include "model/audit/changes.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 /*
  * Returns whether a caller with these stack patterns, or with none, may see and remove the volume.

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "model/netpolicy/netpolicy.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 /* clang-format off */
 enum {

@@ -9,7 +9,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_build.h"
+#include "agent/engine/image/engine_build.h"
 #include "api/audit/audit.h"
 #include "api/host/system.h"
 #include "api/metrics/metrics_impl.h"

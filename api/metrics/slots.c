@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "manager/manager.h"
 #include "manager/manager_backup.h"
-#include "model/swarm/verification.h"
+#include "model/swarm/backup/verification.h"
 
 /* clang-format off */
 enum { SLOT_BACKUP_TIME, SLOT_BACKUP_SIZE, SLOT_BACKUP_FAILED, SLOT_STANDBY_AGE, SLOT_LEASE,

@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "manager/manager_quota.h"
 #include "model/service/schedule.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define VISITS_AT_ONCE 1000 /* steps in one event-loop iteration */
 

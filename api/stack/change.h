@@ -1,12 +1,12 @@
 /*
  * A request that deploys, rolls back or removes a stack. Outside this module, only the deployment
- * of a commit (node/leader/commit.c) includes this header.
+ * of a commit (node/leader/follow/commit.c) includes this header.
  */
 #pragma once
 
 #include "api/cluster/swarm.h"
 #include "api/compose_reader.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 
 struct stack_platforms {
 	LIST_OF(struct platform) all;

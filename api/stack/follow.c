@@ -10,9 +10,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/manager_follow.h"
-#include "model/swarm/author.h"
+#include "model/swarm/access/author.h"
 #include "model/value/identity.h"
-#include "model/wire/follow_view.h"
+#include "model/wire/follow/follow_view.h"
 
 /* ---- The list ---- */
 

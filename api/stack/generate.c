@@ -19,7 +19,7 @@
 #include "model/compose/present.h"
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/service_settings.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/secret.h"
 
 #define CONTAINER "TaskTemplate.ContainerSpec."

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "manager/manager.h"
-#include "model/swarm/stack_record.h"
+#include "model/swarm/stack/stack_record.h"
 
 struct stack_generator {
 	const struct store *store;

@@ -8,7 +8,7 @@
 #include "api/stack/change.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "model/swarm/failure.h"
+#include "model/swarm/update/failure.h"
 #include "model/wire/error_code.h"
 
 #define T struct stack_object_view

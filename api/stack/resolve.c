@@ -7,8 +7,8 @@
  */
 #include <string.h>
 
-#include "agent/engine/engine_images.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/engine_pull.h"
 #include "api/cluster/spec_compat.h"
 #include "api/stack/change.h"
 #include "api/stack/stacks.h"
@@ -18,8 +18,8 @@
 #include "base/mem.h"
 #include "manager/manager_follow.h"
 #include "model/service/stack_image.h"
-#include "model/value/image_ref.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/image_ref.h"
+#include "model/value/image/registry_host.h"
 
 static const struct field stack_platforms_fields[] = {
 	FIELD_LIST(struct stack_platforms, 0, all, "all", 0, platform)};

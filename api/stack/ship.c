@@ -18,7 +18,7 @@
 #include "base/tar/tar_ship.h"
 #include "manager/manager_stack.h"
 #include "model/service/mount.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 /* ---- Packing ---- */
 

@@ -3,7 +3,7 @@
  *
  * One manager receives the files. Like the deployment's Raft entry, they must survive the loss of
  * any minority, so that entry is written only afterwards. Each query also makes the managers
- * download what they lack (node/shipped_copies.h).
+ * download what they lack (node/swarm/shipped_copies.h).
  */
 #include "agent/engine/engine.h"
 #include "api/stack/ship.h"
@@ -13,7 +13,7 @@
 #include "base/timers.h"
 #include "manager/manager_sharing.h"
 #include "model/service/mount.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 #define POLL_FIRST_MS 10
 #define POLL_MAX_MS 500

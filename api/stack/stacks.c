@@ -19,12 +19,12 @@
 #include "base/mem.h"
 #include "base/strset.h"
 #include "manager/manager_stack.h"
-#include "model/swarm/failure.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/update/failure.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/identity.h"
 #include "model/value/labels.h"
-#include "model/wire/service_link_local.h"
-#include "model/wire/spec_diff.h"
+#include "model/wire/network/service_link_local.h"
+#include "model/wire/stack/spec_diff.h"
 
 static const enum object_kind member_kinds[] = {KIND_NETWORK, KIND_SECRET, KIND_CONFIG,
 						KIND_SERVICE};

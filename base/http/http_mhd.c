@@ -4,8 +4,8 @@
  * Docker's clients need things that the library does not offer, and the server gets them by relying
  * on behaviour that the library's manual does not promise. All of that is in this file. Each
  * section gives the reason for a workaround and its assumptions. An assumption is named after the
- * test in tests/unit/base/test_mhd.c that checks it against the bare library. They hold for the
- * versions 0.9.75, 1.0.1 and 1.0.10.
+ * test in tests/unit/base/http/test_mhd.c that checks it against the bare library. They hold for
+ * the versions 0.9.75, 1.0.1 and 1.0.10.
  *
  * A "run" is one call of MHD_run().
  */

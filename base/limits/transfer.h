@@ -1,5 +1,5 @@
 /*
- * Limits of transfers (model/wire/transfer.h).
+ * Limits of transfers (model/wire/volumes/transfer.h).
  */
 #pragma once
 

@@ -2,8 +2,8 @@
  * The duration of the current event-loop iteration.
  *
  * Heartbeats, sessions and clients wait while an iteration runs. The measure is the thread's CPU
- * time, so load on the host affects it only through cold caches. main/daemon_turns.c marks the
- * start of each iteration.
+ * time, so load on the host affects it only through cold caches. main/daemon/daemon_turns.c marks
+ * the start of each iteration.
  */
 #pragma once
 

@@ -13,7 +13,7 @@
 #include "base/text/utf8.h"
 #include "builder/buildkit/excerpt.h"
 #include "model/buildkit/control.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 #define LOG_CHUNK (64u << 10) /* bytes of output in one report */
 

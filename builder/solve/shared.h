@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/cancel.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 struct solve_shared;
 

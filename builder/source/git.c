@@ -16,7 +16,7 @@
 #include "base/limits/build/source.h"
 #include "builder/common/url.h"
 #include "builder/source/git_command.h"
-#include "model/value/git_remote.h"
+#include "model/value/follow/git_remote.h"
 #include "runtime/container/jail/jail_tool.h"
 #include "runtime/container/root/path.h"
 

@@ -14,7 +14,7 @@
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
 #include "model/buildkit/content.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/registry_host.h"
 
 #define UPLOAD_CHUNK (64u << 10)
 

@@ -13,7 +13,7 @@
 #include "cli/format/listing.h"
 #include "cli/text.h"
 #include "cli/views.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 static const struct column columns[] = {
 	{"ID", "CONTAINER ID", true},    {"Image", "IMAGE", true},

@@ -7,7 +7,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/text.h"
-#include "model/wire/trace.h"
+#include "model/wire/network/trace.h"
 
 static const struct {
 	const char *words;

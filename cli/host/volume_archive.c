@@ -10,7 +10,7 @@
 #include "cli/message.h"
 #include "cli/text.h"
 #include "cli/views.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 struct download {
 	struct archive_file file;

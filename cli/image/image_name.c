@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/registry_host.h"
 
 /* Returns true if the first `n` bytes are a registry host rather than a Docker Hub namespace. */
 static bool is_registry(const char *name, size_t n)

@@ -13,7 +13,7 @@
 #include "cli/message.h"
 #include "cli/prompt.h"
 #include "cli/ui/sso.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/registry_host.h"
 
 struct login_body {
 	char *username;

@@ -17,7 +17,7 @@
 #include "cli/service_view.h"
 #include "cli/slot_list.h"
 #include "cli/text.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/labels.h"
 
 struct kind {

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/text.h"
-#include "model/wire/publish_on.h"
+#include "model/wire/network/publish_on.h"
 
 static const char *or_else(const char *text, const char *other)
 {

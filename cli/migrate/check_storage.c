@@ -11,7 +11,7 @@
 #include "cli/migrate/helper.h"
 #include "cli/migrate/migrate.h"
 #include "model/value/labels.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 /* Creates a probe container or volume. Returns 1 with the reason if the daemon refuses it. */
 static int probe_try(struct daemon *d, const json_t *request, struct err *e)

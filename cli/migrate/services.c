@@ -11,7 +11,7 @@
 #include "cli/image/image_name.h"
 #include "cli/migrate/migrate.h"
 #include "model/value/labels.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 /* Marks a service on Shoal whose slots are still being bound. */
 #define BINDING_LABEL "shoal-migrate.binding"

@@ -9,7 +9,7 @@
 
 #include "cli/migrate/migrate.h"
 #include "model/value/labels.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 #define FINISHED_CONSTRAINT "node.id==finished-on-docker"
 

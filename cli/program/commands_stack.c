@@ -5,7 +5,7 @@
  */
 #include "cli/program/commands.h"
 
-#include "cli/stack/stack_follow.h"
+#include "cli/stack/follow/stack_follow.h"
 
 /* clang-format off */
 #define COMPOSE_FILE \

@@ -12,12 +12,12 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/service/service_flags.h"
-#include "cli/service/service_history.h"
 #include "cli/service/service_image.h"
+#include "cli/service/update/service_history.h"
 #include "cli/service_view.h"
 #include "cli/text.h"
-#include "model/wire/plan.h"
-#include "model/wire/spec_diff.h"
+#include "model/wire/stack/plan.h"
+#include "model/wire/stack/spec_diff.h"
 
 #define SHORT_ID 12
 

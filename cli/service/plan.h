@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "cli/cli.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 /* Prints a plan as text. `apply` is the command to suggest for applying it. */
 void plan_print(struct cli *c, const struct plan_report *r, const char *apply);

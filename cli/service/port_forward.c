@@ -25,7 +25,7 @@
 
 #define BLOCK (64u << 10)
 #define ACCEPT_RETRY_MS 100 /* after a lack of descriptors */
-/* Part of the error for a task's socket, from agent/engine/forward.c. */
+/* Part of the error for a task's socket, from agent/engine/network/forward.c. */
 #define FORWARD_BROKE " broke: "
 
 struct forwarder {

@@ -10,9 +10,9 @@
 #include "cli/image/credentials.h"
 #include "cli/message.h"
 #include "cli/refusal.h"
-#include "cli/service/progress.h"
 #include "cli/service/service_flags.h"
 #include "cli/service/service_image.h"
+#include "cli/service/update/progress.h"
 #include "cli/views.h"
 
 static void service_warn(struct cli *c, const struct strs *warnings)

@@ -10,7 +10,7 @@
 #include "model/service/service_security.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
-#include "model/value/route_label.h"
+#include "model/value/proxy/route_label.h"
 
 #define UPDATE_DEADLINE_DEFAULT "5m"
 

@@ -17,7 +17,7 @@
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/service.h"
-#include "model/wire/log_search.h"
+#include "model/wire/logs/log_search.h"
 
 /* Maximum size of an entry: a piece of a line, plus its timestamp and details. */
 #define ENTRY_MAX (LIMIT_LOG_PIECE + 4u * LIMIT_LOG_ATTRIBUTES)

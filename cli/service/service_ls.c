@@ -12,7 +12,7 @@
 #include "cli/service_view.h"
 #include "cli/service/service_ls.h"
 #include "cli/text.h"
-#include "model/wire/publish_on.h"
+#include "model/wire/network/publish_on.h"
 
 static const struct column columns[] = {
 	{"ID", "ID", true},

@@ -18,7 +18,7 @@
 #include "cli/message.h"
 #include "model/compose/present.h"
 #include "model/compose/yaml.h"
-#include "cli/service/progress.h"
+#include "cli/service/update/progress.h"
 #include "cli/stack/stack_relative.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/stack/stack_ship.h"

@@ -6,7 +6,7 @@
 #include "cli/build/spec.h"
 #include "cli/cli.h"
 #include "model/compose/stack.h"
-#include "cli/service/progress.h"
+#include "cli/service/update/progress.h"
 
 /* Returns "com.docker.stack.namespace=NAME", or the bare key for NULL. The caller frees it. */
 char *stack_label(const char *name);

@@ -12,13 +12,13 @@
 #include "cli/call.h"
 #include "cli/image/credentials.h"
 #include "cli/message.h"
-#include "cli/service/progress.h"
 #include "cli/service/service_image.h"
+#include "cli/service/update/progress.h"
 #include "cli/stack/stack.h"
 #include "model/service/stack_image.h"
 #include "model/service/volume_mark.h"
 #include "model/value/labels.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 #define T struct stack_item_spec
 static const struct field stack_item_spec_fields[] = {FIELD_STR(T, 0, name, "Name", 0)};

@@ -7,9 +7,9 @@
 #include "cli/message.h"
 #include "cli/stack/stack.h"
 #include "cli/views.h"
-#include "model/swarm/author.h"
+#include "model/swarm/access/author.h"
 #include "model/wire/grants.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 static struct plan_content blob_without_data(const struct compose_blob *b)
 {

@@ -14,11 +14,11 @@
 #include "cli/format/listing.h"
 #include "cli/format/person_cells.h"
 #include "cli/message.h"
-#include "cli/stack/stack_follow.h"
+#include "cli/stack/follow/stack_follow.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
 #include "cli/wait.h"
-#include "model/swarm/failure.h"
+#include "model/swarm/update/failure.h"
 #include "model/value/identity.h"
 
 #define NOTE_WIDTH 60 /* the column Message has the whole text */

@@ -10,10 +10,10 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/message.h"
-#include "cli/service/progress.h"
 #include "cli/service/service_ls.h"
+#include "cli/service/update/progress.h"
+#include "cli/stack/follow/stack_follow.h"
 #include "cli/stack/stack.h"
-#include "cli/stack/stack_follow.h"
 #include "cli/wait.h"
 
 static const struct column columns[] = {

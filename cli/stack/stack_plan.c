@@ -9,7 +9,7 @@
 #include "cli/stack/stack.h"
 #include "model/compose/source.h"
 #include "model/service/relative_sources.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 /* Collects the IDs of the stack's services that are no longer in its files. */
 static void removed_fill(const struct stack *s, const struct list_service_view *all,

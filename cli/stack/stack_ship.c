@@ -18,7 +18,7 @@
 #include "cli/text.h"
 #include "model/compose/ship.h"
 #include "model/service/mount.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 struct stored_view {
 	bool stored;

@@ -8,10 +8,10 @@
 #include "cli/call.h"
 #include "cli/message.h"
 #include "cli/prompt.h"
+#include "cli/swarm/recovery/swarm_unlock.h"
 #include "cli/swarm/swarm_spec.h"
-#include "cli/swarm/swarm_unlock.h"
 #include "cli/views.h"
-#include "model/wire/publish_on.h"
+#include "model/wire/network/publish_on.h"
 
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 

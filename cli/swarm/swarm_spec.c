@@ -14,7 +14,7 @@
 #include "cli/call.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/views.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/lifetime.h"
 
 #define EXTERNAL_CA_FORM "write protocol=cfssl,url=URL[,cacert=FILE]"

@@ -3,7 +3,7 @@
 add_executable(reference-cli main.c page.c page_cli.c)
 target_link_libraries(reference-cli PRIVATE shoal_cli)
 add_executable(reference-daemon main.c page.c page_api.c page_daemon.c page_labels.c
-	../daemon_docker.c ../daemon_flags.c ../daemon_routes.c)
+	../daemon/daemon_docker.c ../daemon/daemon_flags.c ../daemon/daemon_routes.c)
 target_link_libraries(reference-daemon PRIVATE $<TARGET_PROPERTY:shoald,LINK_LIBRARIES>)
 target_link_options(reference-daemon PRIVATE -Wl,--wrap=api_router_add) # see page_api.c
 

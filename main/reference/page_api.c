@@ -9,14 +9,14 @@
 
 #include "api/cluster/swarm.h"
 #include "api/routes.h"
-#include "main/daemon.h"
+#include "main/daemon/daemon.h"
 #include "main/reference/page.h"
 #include "model/host/exec.h"
 #include "model/value/autoscale.h"
 #include "model/wire/impact.h"
-#include "model/wire/plan.h"
+#include "model/wire/network/trace.h"
 #include "model/wire/recovery.h"
-#include "model/wire/trace.h"
+#include "model/wire/stack/plan.h"
 
 static LIST_OF(struct api_route) handled;
 

@@ -2,8 +2,8 @@
  * The reference of the daemon's flags and settings: the Markdown page and shoald(8).
  */
 #include "base/mem.h"
-#include "main/daemon_docker.h"
-#include "main/daemon_flags.h"
+#include "main/daemon/daemon_docker.h"
+#include "main/daemon/daemon_flags.h"
 #include "main/reference/page.h"
 
 static void flags_write(struct page *p)
@@ -101,7 +101,7 @@ static void page_daemon(struct page *p)
 		page_man_title(p, "shoald", 8, "container engine and swarm node daemon");
 		page_section(p, "Synopsis");
 	} else {
-		page_title(p, "Daemon reference", "main/daemon_flags.c");
+		page_title(p, "Daemon reference", "main/daemon/daemon_flags.c");
 	}
 	page_code(p, "shoald [OPTIONS]");
 	if (p->man)

@@ -7,8 +7,8 @@
 
 #include "base/mem.h"
 #include "manager/quota/quota.h"
-#include "manager/rules/proxy_routes.h"
-#include "model/swarm/grant.h"
+#include "manager/rules/proxy/proxy_routes.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 

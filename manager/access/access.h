@@ -9,7 +9,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 #include "model/swarm/task.h"
 
 /*

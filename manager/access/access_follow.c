@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/access/restored.h"
-#include "manager/rules/follow_secrets.h"
-#include "model/swarm/author.h"
-#include "model/swarm/grant.h"
+#include "manager/rules/follow/follow_secrets.h"
+#include "model/swarm/access/author.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/identity.h"
 
 static const struct access_token *follow_token(const struct store *s, const struct stack_follow *f)

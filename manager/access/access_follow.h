@@ -4,8 +4,8 @@
 #pragma once
 
 #include "manager/access/access.h"
+#include "model/swarm/follow/stack_follow.h"
 #include "model/swarm/secret.h"
-#include "model/swarm/stack_follow.h"
 
 /* Both members are borrowed from the store, and may be NULL. */
 struct follow_rights {
@@ -13,7 +13,7 @@ struct follow_rights {
 	const struct secret *credential;
 };
 
-/* Returns whether `t` is a follow token; see manager/control/control_follow_token.h. */
+/* Returns whether `t` is a follow token; see manager/control/follow/control_follow_token.h. */
 static inline bool token_is_for_follow(const struct access_token *t)
 {
 	return t->rule && !t->expires;

@@ -7,7 +7,7 @@
 #include "base/strset.h"
 #include "manager/access/access.h"
 #include "model/service/mount.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 int access_image_check(const struct access_token *t, const char *image, struct err *e)
 {

@@ -7,12 +7,12 @@
 
 #include "base/mem.h"
 #include "base/str.h"
-#include "manager/rules/service_follow.h"
-#include "model/swarm/audit.h"
+#include "manager/rules/follow/service_follow.h"
+#include "model/swarm/access/audit.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/image_follow.h"
+#include "model/swarm/follow/image_follow.h"
+#include "model/swarm/follow/stack_follow.h"
 #include "model/swarm/service.h"
-#include "model/swarm/stack_follow.h"
 
 static const struct access_token *token_get(const struct store *s, const char *id)
 {

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 #include "model/value/identity.h"
 
 struct known_person {

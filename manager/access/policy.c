@@ -7,8 +7,8 @@
 #include "base/limits/swarm/grant.h"
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
-#include "manager/rules/service_images.h"
-#include "model/swarm/author.h"
+#include "manager/rules/update/service_images.h"
+#include "model/swarm/access/author.h"
 #include "model/value/identity.h"
 
 int policy_refuse_for(struct policy *p, const char *member, const char *grant, const char *why)

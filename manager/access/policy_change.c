@@ -8,12 +8,12 @@
 
 #include "base/str.h"
 #include "manager/access/policy_impl.h"
-#include "manager/rules/service_images.h"
-#include "manager/rules/service_spec.h"
-#include "manager/rules/slot_protection.h"
+#include "manager/rules/backup/slot_protection.h"
+#include "manager/rules/update/service_images.h"
+#include "manager/rules/update/service_spec.h"
 #include "model/service/placeholder.h"
-#include "model/swarm/author.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/access/author.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
 
 static int change_refuse(const struct access_token *t, const struct object *o, const char *why,

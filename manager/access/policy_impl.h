@@ -5,7 +5,7 @@
 
 #include "base/strset.h"
 #include "manager/access/policy.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/service.h"
 
 #define POLICY_PATH_MAX 256

@@ -8,15 +8,15 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/proxy/proxy_routes.h"
 #include "manager/store/store_index.h"
 #include "model/host/task_rights.h"
 #include "model/service/affinity.h"
 #include "model/service/depends.h"
 #include "model/value/labels.h"
-#include "model/value/route_label.h"
-#include "model/value/volume_kept.h"
-#include "model/wire/service_link_local.h"
+#include "model/value/proxy/route_label.h"
+#include "model/value/volumes/volume_kept.h"
+#include "model/wire/network/service_link_local.h"
 
 #define SWARM_PREFIX "com.docker.swarm."
 #define NO_SCOPE (-1) /* for objects that have none of Shoal's labels */

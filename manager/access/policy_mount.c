@@ -12,8 +12,8 @@
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
 #include "model/service/tmpfs.h"
-#include "model/value/shipped.h"
-#include "model/value/volume_driver.h"
+#include "model/value/stack/shipped.h"
+#include "model/value/volumes/volume_driver.h"
 
 static bool mount_is(const struct mount *m, const char *type)
 {

@@ -18,8 +18,8 @@
 #include "model/service/placeholder.h"
 #include "model/swarm/encryption.h"
 #include "model/swarm/registration.h"
-#include "model/value/endpoint_options.h"
 #include "model/value/labels.h"
+#include "model/value/network/endpoint_options.h"
 
 /* ---- Names in shared networks ---- */
 

@@ -13,7 +13,7 @@
 #include "base/addr.h"
 #include "base/parse.h"
 #include "manager/access/policy_impl.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 #define PUBLISH "publish="
 #define SUMMARY "; all missing grants: "

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 /* Adds the changes that mark everything in `s`. `cluster` is the copy that replaces its cluster. */
 void restored_access_suspend(const struct store *s, struct cluster *cluster, struct changes *out);

@@ -9,8 +9,8 @@
 
 #include "base/crypt/site_cert.h"
 #include "base/http/http_fetch.h"
-#include "model/swarm/certificate.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/certificate.h"
+#include "model/swarm/proxy/proxy.h"
 
 /* The next request. */
 enum acme_state {

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "manager/acme/reconcile.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/proxy/proxy_routes.h"
 
 #define ISSUER_RETRY_MS 5000  /* after a failed write */
 #define ISSUER_SLEEP_MS 60000 /* at most, because cluster time may jump */

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/crypt/site_cert.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/proxy.h"
 
 #define BASE64URL_ALPHABET "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 

@@ -9,8 +9,8 @@
 #include "base/clock.h"
 #include "base/timers.h"
 #include "model/proxy/acme_names.h"
-#include "model/swarm/certificate.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/certificate.h"
+#include "model/swarm/proxy/proxy.h"
 
 #define ACME_MINUTE_NS (timer_ms(TIMER_ACME, 60000) * NS_PER_MS)
 #define ACME_DAY_NS (86400 * NS_PER_SEC)

@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "manager/acme/reconcile_impl.h"
-#include "manager/rules/dns_wanted.h"
-#include "manager/rules/dns_zones.h"
+#include "manager/rules/dns/dns_wanted.h"
+#include "manager/rules/dns/dns_zones.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 

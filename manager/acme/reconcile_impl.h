@@ -12,7 +12,7 @@
 #include "manager/acme/client.h"
 #include "manager/acme/policy.h"
 #include "manager/acme/reconcile.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/proxy/proxy_routes.h"
 #include "manager/store/wakes.h"
 #include "model/proxy/acme_dns.h"
 

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 
 /*
  * Appends the changes that add the records of class `cls` among `v` to `view`. It copies them, and

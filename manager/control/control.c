@@ -7,21 +7,21 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "manager/control/control_access.h"
-#include "manager/control/control_audit.h"
-#include "manager/control/control_follow.h"
-#include "manager/control/control_protection.h"
-#include "manager/control/control_quota.h"
-#include "manager/control/control_stack.h"
-#include "model/swarm/dns_zone.h"
-#include "model/swarm/image_follow.h"
-#include "model/swarm/proxy.h"
+#include "manager/control/access/control_access.h"
+#include "manager/control/access/control_audit.h"
+#include "manager/control/access/control_quota.h"
+#include "manager/control/backup/control_protection.h"
+#include "manager/control/follow/control_follow.h"
+#include "manager/control/stack/control_stack.h"
+#include "model/swarm/dns/dns_zone.h"
+#include "model/swarm/follow/image_follow.h"
+#include "model/swarm/follow/stack_follow.h"
+#include "model/swarm/proxy/proxy.h"
 #include "model/swarm/service.h"
-#include "model/swarm/stack_follow.h"
 #include "model/value/one_off.h"
 #include "model/wire/grants.h"
-#include "model/wire/stack_request.h"
-#include "model/wire/volume_order.h"
+#include "model/wire/stack/stack_request.h"
+#include "model/wire/volumes/volume_order.h"
 
 #define T struct control_request
 static const struct field control_request_fields[] = {

@@ -15,7 +15,7 @@
 #include "base/id.h"
 #include "manager/store/changes.h"
 #include "manager/store/store.h"
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 #include "model/swarm/secret.h"
 #include "model/wire/session.h"
 

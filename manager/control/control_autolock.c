@@ -2,7 +2,7 @@
  * The swarm's unlock key. See control_autolock.h.
  *
  * The cluster object has an unlock key exactly while its spec has AutoLockManagers. Each manager
- * follows it with the files on its own disk (node/swarm_lock.c).
+ * follows it with the files on its own disk (node/swarm/swarm_lock.c).
  */
 #include "manager/control/control_autolock.h"
 

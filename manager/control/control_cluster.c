@@ -10,8 +10,8 @@
 #include "manager/control/control_autolock.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/task_defaults.h"
-#include "model/value/backup_labels.h"
-#include "model/wire/publish_on.h"
+#include "model/value/backup/backup_labels.h"
+#include "model/wire/network/publish_on.h"
 
 static uint64_t old_snapshots_of(const struct cluster_spec *s)
 {

@@ -8,7 +8,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "manager/rules/label_check.h"
+#include "manager/rules/service/label_check.h"
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/rules/node_level.h"
 #include "manager/store/store_index.h"

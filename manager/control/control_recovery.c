@@ -1,25 +1,25 @@
 /*
  * Requests that replace a slot's data with an earlier copy: restores and failovers.
  *
- * They only record what is wanted; manager/controller/volumes.c carries it out. Their warnings say
- * what the slot loses and what may go wrong, and a client shows those of a dry run before it asks
- * for confirmation. See docs/design/volumes.md.
+ * They only record what is wanted; manager/controller/volumes/volumes.c carries it out. Their
+ * warnings say what the slot loses and what may go wrong, and a client shows those of a dry run
+ * before it asks for confirmation. See docs/design/volumes.md.
  */
 #include <inttypes.h>
 
 #include "base/clock.h"
 #include "base/str.h"
-#include "manager/control/control_volumes_impl.h"
-#include "manager/rules/service_sticky.h"
-#include "manager/rules/slot_paths.h"
-#include "manager/rules/snapshot_doubts.h"
-#include "manager/rules/stack_life.h"
-#include "manager/rules/volume_pairs.h"
+#include "manager/control/volumes/control_volumes_impl.h"
+#include "manager/rules/backup/slot_paths.h"
+#include "manager/rules/backup/snapshot_doubts.h"
+#include "manager/rules/backup/volume_pairs.h"
+#include "manager/rules/stack/stack_life.h"
+#include "manager/rules/volumes/service_sticky.h"
 #include "manager/store/store_time.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/service.h"
-#include "model/swarm/slot_view.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/volumes/slot_view.h"
+#include "model/value/volumes/volume_kept.h"
 
 /* ---- Warnings ---- */
 

@@ -1,7 +1,7 @@
 /*
  * The autoscaler, which scales services by the load on their tasks.
  *
- * It evaluates each autoscaled service with manager/rules/autoscale.h as soon as a round of
+ * It evaluates each autoscaled service with manager/rules/service/autoscale.h as soon as a round of
  * measurements is complete. If rounds stay incomplete, because a node is silent or its clock is
  * wrong, it does so every LIMIT_AUTOSCALE_MS. It does not react to single reports: load that has
  * moved between tasks would be counted twice.
@@ -25,7 +25,7 @@
 #include "manager/controller/controller_impl.h"
 #include "manager/controller/measures.h"
 #include "manager/quota/admission.h"
-#include "manager/rules/autoscale.h"
+#include "manager/rules/service/autoscale.h"
 #include "manager/store/store.h"
 #include "model/value/labels.h"
 

@@ -15,8 +15,8 @@
 #include "base/id.h"
 #include "manager/store/changes.h"
 #include "manager/store/store.h"
-#include "model/swarm/bindings.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/volumes/bindings.h"
 #include "model/value/clock_mark.h"
 
 #define CONTROLLER_IDLE INT64_MAX

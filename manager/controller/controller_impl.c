@@ -9,11 +9,11 @@
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
 #include "manager/quota/quota.h"
-#include "manager/rules/service_good.h"
-#include "manager/rules/service_successor.h"
+#include "manager/rules/update/service_good.h"
+#include "manager/rules/update/service_successor.h"
 #include "model/service/schedule.h"
 #include "model/swarm/task_defaults.h"
-#include "model/wire/frontend.h"
+#include "model/wire/network/frontend.h"
 #include "scheduler/scheduler.h"
 
 /* Minimum timeout for a new task that waits for an old one to exit. */

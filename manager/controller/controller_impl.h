@@ -15,7 +15,7 @@
 #include "manager/store/slots.h"
 #include "manager/store/wakes.h"
 #include "manager/store/idset.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 
 /* Maximum number of changes per controller and step. It limits the duration of a step. */
 #define CONTROLLER_SLICE 250

@@ -1,17 +1,17 @@
 /*
  * The dependency controller, which releases services that wait for other services.
  *
- * It records in the service's gate which dependencies are unmet (manager/rules/service_depends.h),
- * and opens the gate for the current template once all are met. Until then the scheduler places
- * none of its tasks, and the updater replaces none. A waiting service is reevaluated whenever a
- * dependency changes. That reads all tasks of the dependencies, so the service is then skipped for
- * a time that grows with their number.
+ * It records in the service's gate which dependencies are unmet
+ * (manager/rules/service/service_depends.h), and opens the gate for the current template once all
+ * are met. Until then the scheduler places none of its tasks, and the updater replaces none. A
+ * waiting service is reevaluated whenever a dependency changes. That reads all tasks of the
+ * dependencies, so the service is then skipped for a time that grows with their number.
  */
 #include <string.h>
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
-#include "manager/rules/service_depends.h"
+#include "manager/rules/service/service_depends.h"
 #include "model/service/depends.h"
 
 /* Maximum length of the description of unmet dependencies, which appears in task status. */

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "manager/controller/controller_impl.h"
-#include "manager/rules/service_good.h"
-#include "manager/rules/service_spec.h"
+#include "manager/rules/update/service_good.h"
+#include "manager/rules/update/service_spec.h"
 #include "model/service/schedule.h"
 #include "scheduler/scheduler.h"
 

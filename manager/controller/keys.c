@@ -16,7 +16,7 @@
 #include "base/limits/network/encryption.h"
 #include "base/limits/network/encryption_tester.h"
 #include "manager/controller/controller_impl.h"
-#include "manager/rules/encryption_state.h"
+#include "manager/rules/network/encryption_state.h"
 #include "manager/store/store_index.h"
 
 struct controller_keys {

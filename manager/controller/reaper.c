@@ -14,7 +14,7 @@
 #include "manager/controller/controller_impl.h"
 #include "manager/store/store_owned.h"
 #include "model/service/schedule.h"
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 
 /* Dirty objects are processed in batches: once this many accumulate, or after this delay. */
 #define REAP_COUNT 1000

@@ -3,8 +3,8 @@
  */
 #pragma once
 
-#include "manager/controller/budget.h"
-#include "manager/controller/relocation.h"
+#include "manager/controller/update/budget.h"
+#include "manager/controller/update/relocation.h"
 
 struct controller_restart {
 	struct controller controller;

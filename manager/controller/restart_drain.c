@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
-#include "manager/rules/service_spec.h"
+#include "manager/rules/update/service_spec.h"
 
 /* Polling interval for a task on a drained node that an update is about to replace. */
 #define UPDATE_POLL_NS NS_PER_SEC

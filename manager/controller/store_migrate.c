@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "manager/rules/oidc_providers.h"
 #include "model/oidc/provider.h"
-#include "model/swarm/bindings.h"
+#include "model/swarm/volumes/bindings.h"
 #include "model/value/features.h"
 
 #define LEVEL_VOLUME_REPORTS 7 /* nodes below this feature level reported no volumes */

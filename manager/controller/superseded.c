@@ -10,9 +10,9 @@
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
-#include "manager/rules/service_good.h"
+#include "manager/rules/update/service_good.h"
 #include "manager/store/store_index.h"
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 
 /* Checking one may read all tasks of its users, so changes are collected for this long first. */
 #define SUPERSEDED_DELAY_NS (1000 * NS_PER_MS)

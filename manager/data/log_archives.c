@@ -13,8 +13,8 @@
 #include "base/hash.h"
 #include "base/limits/log_archive.h"
 #include "manager/access/access.h"
-#include "manager/rules/removed_services.h"
-#include "model/swarm/grant.h"
+#include "manager/rules/stack/removed_services.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/service.h"
 
 #define REPORTS_AFTER_DELETION 30

@@ -8,8 +8,8 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/swarm/access.h"
-#include "model/wire/log_archive.h"
+#include "model/swarm/access/access.h"
+#include "model/wire/logs/log_archive.h"
 
 struct log_archives;
 

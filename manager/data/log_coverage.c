@@ -10,8 +10,8 @@
 #include "manager/data/service_logs_impl.h"
 #include "manager/member/member.h"
 #include "model/swarm/service.h"
-#include "model/value/log_driver.h"
-#include "model/wire/log_search.h"
+#include "model/value/logs/log_driver.h"
+#include "model/wire/logs/log_search.h"
 
 /* Returns whether the task's log driver stores nothing. A node's own default is not known here. */
 static bool logs_are_discarded(const struct store *store, const char *task)

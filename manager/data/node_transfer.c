@@ -6,7 +6,7 @@
 #include "base/limits/transfer.h"
 #include "manager/data/data.h"
 #include "manager/member/member.h"
-#include "manager/rules/service_sticky.h"
+#include "manager/rules/volumes/service_sticky.h"
 
 #define REPORT_POLL_MS 20
 #define REPORT_POLLS 100

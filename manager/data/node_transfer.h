@@ -1,10 +1,10 @@
 /*
- * The manager's relay for a transfer (model/wire/transfer.h) whose server is on any node.
+ * The manager's relay for a transfer (model/wire/volumes/transfer.h) whose server is on any node.
  */
 #pragma once
 
 #include "model/swarm/node.h"
-#include "model/wire/transfer.h"
+#include "model/wire/volumes/transfer.h"
 
 struct manager;
 

@@ -2,7 +2,7 @@
  * Selects the nodes and services for a reader of the access log. service_logs.c does the merging.
  *
  * Each node of the proxy is one part. Lines name their service by ID, so a reader gets those of an
- * earlier service with the same name only if manager/rules/removed_services.h allows it.
+ * earlier service with the same name only if manager/rules/stack/removed_services.h allows it.
  */
 #include "manager/data/proxy_logs.h"
 
@@ -10,8 +10,8 @@
 #include "manager/access/access.h"
 #include "manager/data/service_logs_impl.h"
 #include "manager/member/member.h"
-#include "manager/rules/proxy_routes.h"
-#include "model/swarm/proxy_front.h"
+#include "manager/rules/proxy/proxy_routes.h"
+#include "model/swarm/proxy/proxy_front.h"
 
 /* Requests each part again with the current selection. It resumes at its position. */
 static void services_update(struct service_logs *l)

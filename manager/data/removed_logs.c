@@ -3,8 +3,8 @@
  * service_logs.c does the merging.
  *
  * A scoped token reads only logs that its stacks wrote, and only of services that it sees or that
- * manager/rules/removed_services.h gives it. The name of a removed stack may belong to someone else
- * by now, but a service's ID is never reused.
+ * manager/rules/stack/removed_services.h gives it. The name of a removed stack may belong to
+ * someone else by now, but a service's ID is never reused.
  */
 #include <string.h>
 

@@ -16,10 +16,10 @@
 #include "manager/access/access.h"
 #include "manager/data/service_logs_impl.h"
 #include "manager/member/member.h"
-#include "manager/rules/removed_services.h"
+#include "manager/rules/stack/removed_services.h"
 #include "manager/store/history.h"
 #include "model/swarm/service.h"
-#include "model/wire/log_archive.h"
+#include "model/wire/logs/log_archive.h"
 
 #define CHECK_MS 250    /* how often unconnected parts are checked */
 #define REPORT_MAX 300u /* bytes of a node's text */

@@ -15,7 +15,7 @@
 #include "manager/member/member.h"
 #include "manager/store/history.h"
 #include "model/swarm/service.h"
-#include "model/wire/log_archive.h"
+#include "model/wire/logs/log_archive.h"
 
 static bool is_read(const struct service_logs *l, const char *task)
 {

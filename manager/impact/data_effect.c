@@ -5,9 +5,9 @@
 
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
-#include "manager/rules/slot_paths.h"
-#include "manager/rules/slot_protection.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/backup/slot_paths.h"
+#include "manager/rules/backup/slot_protection.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "model/service/mount.h"
 #include "model/service/service_data.h"
 #include "model/value/labels.h"

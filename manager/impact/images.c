@@ -7,7 +7,7 @@
 #include "base/limits/swarm/impact.h"
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
 #include "model/value/labels.h"

@@ -15,10 +15,10 @@
 #include "base/str.h"
 #include "manager/control/control.h"
 #include "manager/controller/controller.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "manager/store/store_branch.h"
 #include "manager/store/store_time.h"
-#include "model/swarm/bindings.h"
+#include "model/swarm/volumes/bindings.h"
 
 /* From the loss until the leader has the standby's report that the lease has lapsed. */
 #define LAPSE_NS ((LIMIT_WRITER_LEASE_MS + LIMIT_WRITER_MARGIN_MS + 2000) * NS_PER_MS)

@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
 #include "manager/liveness/liveness.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "manager/store/store_index.h"
 #include "model/service/depends.h"
 #include "model/service/mount.h"

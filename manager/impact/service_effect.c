@@ -11,12 +11,12 @@
 #include "base/limits/swarm/impact.h"
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
-#include "manager/rules/service_images.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/update/service_images.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "model/problem/reason.h"
 #include "model/service/mount.h"
 #include "model/service/service_data.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
 
 #define START_NS (3 * NS_PER_SEC) /* added to the time that the lost task took to start */

@@ -13,9 +13,9 @@
 #include "base/limits/swarm/impact.h"
 #include "base/str.h"
 #include "manager/impact/prediction_impl.h"
-#include "manager/rules/dns_wanted.h"
-#include "manager/rules/dns_zones.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/dns/dns_wanted.h"
+#include "manager/rules/dns/dns_zones.h"
+#include "manager/rules/proxy/proxy_routes.h"
 #include "model/value/labels.h"
 
 #define SYNC_S 3 /* from a node's being marked down until the provider has removed its address */

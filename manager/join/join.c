@@ -15,7 +15,7 @@
 #include "manager/rules/cluster/managers.h"
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/rules/cluster/autolock.h"
-#include "manager/rules/encryption_state.h"
+#include "manager/rules/network/encryption_state.h"
 #include "manager/rules/node_level.h"
 #include "model/swarm/trust.h"
 

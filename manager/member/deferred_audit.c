@@ -6,7 +6,7 @@
 #include "base/limits/swarm/audit.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "manager/control/control_audit.h"
+#include "manager/control/access/control_audit.h"
 
 struct deferred_audit {
 	struct changes records;

@@ -8,7 +8,7 @@
 
 #include "base/limits/network/encryption.h"
 #include "base/mem.h"
-#include "manager/rules/encryption_state.h"
+#include "manager/rules/network/encryption_state.h"
 
 static int request_choose(struct encryption_switch *w, enum control_op op)
 {

@@ -13,7 +13,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 
 #define FORWARD_REDIAL_MAX_MS 400
 #define FORWARD_IN_MAX 20000 /* pending requests per follower */

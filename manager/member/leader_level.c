@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "manager/rules/node_level.h"
 #include "model/swarm/service.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/one_off.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 
 /* A new member of a request needs a line here, unless its operation is as new as it is. */
 static void members_need(struct feature_use *u, const struct control_request *r)

@@ -7,7 +7,7 @@
  */
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
-#include "manager/control/control_audit.h"
+#include "manager/control/access/control_audit.h"
 #include "manager/member/deferred_audit.h"
 #include "manager/member/manager_call.h"
 #include "manager/member/manager_impl.h"

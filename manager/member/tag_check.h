@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 
 /*
  * In place of a template's ID, this prefix and a tag ask whether any node has that image. If so,

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/time/retention.h"
 #include "manager/netmap/netmap_impl.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/proxy/proxy_routes.h"
 
 #define DERIVE_TURN 500 /* objects processed per event-loop iteration */
 

@@ -7,16 +7,16 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/netmap/netmap_impl.h"
-#include "manager/rules/proxy_routes.h"
-#include "model/swarm/deployment.h"
-#include "model/swarm/grant.h"
+#include "manager/rules/proxy/proxy_routes.h"
+#include "model/swarm/access/grant.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
 #include "model/value/sysctls.h"
-#include "model/wire/frontend.h"
-#include "model/wire/publish_on.h"
-#include "model/wire/service_policy.h"
-#include "model/wire/tunnel_sources.h"
+#include "model/wire/network/frontend.h"
+#include "model/wire/network/publish_on.h"
+#include "model/wire/network/service_policy.h"
+#include "model/wire/network/tunnel_sources.h"
 
 /* Tasks */
 

@@ -15,7 +15,7 @@
 #include "manager/plan/plan_impl.h"
 #include "manager/store/store_time.h"
 #include "model/swarm/service.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 
 #define PIECE_MS 2 /* time budget per event-loop iteration */
 

@@ -9,7 +9,7 @@
 
 #include "manager/control/control.h"
 #include "manager/world/world.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 struct manager;
 struct plan;

@@ -8,12 +8,12 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
-#include "manager/rules/plan_index.h"
-#include "manager/rules/service_history.h"
-#include "manager/rules/service_images.h"
-#include "manager/rules/stack_amendment.h"
-#include "model/swarm/deployment.h"
-#include "model/wire/spec_diff.h"
+#include "manager/rules/stack/plan_index.h"
+#include "manager/rules/stack/stack_amendment.h"
+#include "manager/rules/update/service_history.h"
+#include "manager/rules/update/service_images.h"
+#include "model/swarm/update/deployment.h"
+#include "model/wire/stack/spec_diff.h"
 
 /* Returns the newest wanted task of each position, in order. The caller frees the array. */
 static const struct task **report_places_of(const struct store *s, const char *service,

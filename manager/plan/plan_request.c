@@ -5,15 +5,15 @@
 
 #include "base/mem.h"
 #include "manager/access/policy.h"
-#include "manager/control/control_netpolicy.h"
-#include "manager/control/control_protection.h"
+#include "manager/control/backup/control_protection.h"
+#include "manager/control/network/control_netpolicy.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/quota/admission.h"
-#include "manager/rules/stack_dropped.h"
-#include "manager/rules/stack_sources.h"
-#include "model/swarm/grant.h"
+#include "manager/rules/stack/stack_dropped.h"
+#include "manager/rules/stack/stack_sources.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/service.h"
-#include "model/wire/spec_diff.h"
+#include "model/wire/stack/spec_diff.h"
 
 /* Returns the caller's token, or NULL. If it has been revoked, plan_request() refuses. */
 static const struct access_token *plan_token(const struct plan *p)

@@ -10,7 +10,7 @@
 #include "manager/member/member.h"
 #include "manager/plan/plan_impl.h"
 #include "model/swarm/service.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 
 void plan_set_manager(struct plan *p, struct manager *m)
 {

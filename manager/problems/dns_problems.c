@@ -4,9 +4,9 @@
 #include "manager/problems/dns_problems.h"
 
 #include "base/mem.h"
-#include "manager/rules/dns_wanted.h"
-#include "manager/rules/dns_zones.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/dns/dns_wanted.h"
+#include "manager/rules/dns/dns_zones.h"
+#include "manager/rules/proxy/proxy_routes.h"
 
 /* An alias is the operator's choice, and a failure is reported once for the whole zone. */
 static void name_report(const struct dns_zone_name *name, const struct problem_sink *sink)

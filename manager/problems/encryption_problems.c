@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/limits/network/encryption.h"
 #include "base/mem.h"
-#include "manager/rules/encryption_state.h"
+#include "manager/rules/network/encryption_state.h"
 
 void node_encryption_problems(const struct store *s, const struct node *n,
 			      const struct problem_sink *sink)

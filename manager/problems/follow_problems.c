@@ -5,10 +5,10 @@
 
 #include "base/mem.h"
 #include "manager/access/access_follow.h"
-#include "manager/rules/stack_results.h"
+#include "manager/rules/stack/stack_results.h"
 #include "manager/store/store_time.h"
-#include "model/swarm/failure.h"
-#include "model/wire/follow_view.h"
+#include "model/swarm/update/failure.h"
+#include "model/wire/follow/follow_view.h"
 
 static void commit_check(const struct store *s, const struct stack_follow *f, unsigned *visits,
 			 const struct problem_sink *sink)

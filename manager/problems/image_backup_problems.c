@@ -4,8 +4,8 @@
 #include "manager/problems/image_backup_problems.h"
 
 #include "base/limits/swarm/repository.h"
-#include "manager/rules/image_backups.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/backup/image_backups.h"
+#include "manager/rules/volumes/slot_volumes.h"
 
 static void failure_report(const struct image_backup *b, const struct problem_sink *sink)
 {

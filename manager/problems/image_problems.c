@@ -8,10 +8,10 @@
 #include "base/clock.h"
 #include "base/limits/swarm/image_follow.h"
 #include "base/mem.h"
-#include "manager/rules/service_follow.h"
-#include "manager/rules/service_migration.h"
+#include "manager/rules/follow/service_follow.h"
+#include "manager/rules/follow/service_migration.h"
 #include "model/swarm/service.h"
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 #include "model/value/labels.h"
 
 #define ADVICE_OWNER                                                                         \

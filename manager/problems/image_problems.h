@@ -1,5 +1,5 @@
 /*
- * The problems of a service that follows its image's tag (manager/rules/service_follow.h).
+ * The problems of a service that follows its image's tag (manager/rules/follow/service_follow.h).
  */
 #pragma once
 

@@ -5,8 +5,8 @@
 
 #include "base/mem.h"
 #include "manager/problems/proxy_problems.h"
-#include "manager/rules/proxy_routes.h"
-#include "manager/rules/proxy_trust.h"
+#include "manager/rules/proxy/proxy_routes.h"
+#include "manager/rules/proxy/proxy_trust.h"
 #include "model/swarm/service.h"
 
 static void undeclared_peer_report(const struct store *s, const struct node *n, const char *route,

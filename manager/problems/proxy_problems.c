@@ -5,14 +5,14 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/proxy/proxy_routes.h"
 #include "manager/session/usage.h"
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
-#include "model/swarm/certificate.h"
+#include "model/swarm/proxy/certificate.h"
 #include "model/value/labels.h"
-#include "model/value/route_label.h"
-#include "model/wire/frontend.h"
+#include "model/value/proxy/route_label.h"
+#include "model/wire/network/frontend.h"
 
 #define CRITICAL_LIFE_SHARE \
 	10 /* a certificate's problem is critical in the last tenth of its life */

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "manager/problems/report.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 #include "model/swarm/service.h"
 
 struct manager;

@@ -1,5 +1,5 @@
 /*
- * The problem of a service whose shipped files (model/value/shipped.h) managers cannot get.
+ * The problem of a service whose shipped files (model/value/stack/shipped.h) managers cannot get.
  */
 #pragma once
 

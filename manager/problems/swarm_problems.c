@@ -9,7 +9,7 @@
 #include "manager/problems/node_problems.h"
 #include "manager/problems/scan.h"
 #include "manager/rules/cluster/webhook.h"
-#include "manager/session/dispatcher.h"
+#include "manager/session/dispatcher/dispatcher.h"
 #include "manager/store/store_index.h"
 #include "model/value/labels.h"
 

@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "manager/rules/encryption_state.h"
-#include "manager/rules/proxy_routes.h"
+#include "manager/rules/network/encryption_state.h"
+#include "manager/rules/proxy/proxy_routes.h"
 #include "manager/session/usage.h"
 #include "model/problem/reason.h"
 #include "model/value/labels.h"
-#include "model/wire/frontend.h"
+#include "model/wire/network/frontend.h"
 
 /* ---- The tunnels of one service ---- */
 

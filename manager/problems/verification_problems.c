@@ -8,10 +8,10 @@
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
+#include "model/swarm/backup/verification.h"
 #include "model/swarm/service.h"
-#include "model/swarm/verification.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 
 /* A scheduled run has the grace period of a backup, and twice the time that the last one took. */
 static bool verification_is_overdue(const struct strmap *labels, const struct slot_verification *v,

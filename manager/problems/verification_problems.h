@@ -5,7 +5,7 @@
 
 #include "manager/problems/report.h"
 #include "manager/store/store.h"
-#include "model/swarm/slot_view.h"
+#include "model/swarm/volumes/slot_view.h"
 
 /* Reports a failed or overdue verification of the service's slot. */
 void verification_problems(const struct store *s, const struct service *svc,

@@ -8,7 +8,7 @@
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "model/host/userns.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/service.h"
 #include "scheduler/constraint.h"
 

@@ -4,8 +4,8 @@
  * raft.h shows the members of `struct raft`, but they are not part of the library's interface.
  * libraft.c is the only file that may use them, which tests/tidy/libraft.py enforces. Each
  * operation states why the public interface of libraft 0.22.1 is not enough.
- * tests/unit/manager/test_libraft.c checks each against the installed library, and also that the
- * faults which they correct still exist.
+ * tests/unit/manager/raft/test_libraft.c checks each against the installed library, and also that
+ * the faults which they correct still exist.
  *
  * `recv` is the callback that libraft passed to raft_io.start.
  */

@@ -6,15 +6,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/store/store_time.h"
-#include "model/swarm/bindings.h"
-#include "model/swarm/stack_record.h"
+#include "model/swarm/volumes/bindings.h"
+#include "model/swarm/stack/stack_record.h"
 
 #define OBJECTS_PER_STEP 2000 /* objects examined per step */
 

@@ -9,7 +9,7 @@
 #include "base/limits/clock.h"
 #include "base/mem.h"
 #include "manager/store/store_time.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 #define STEP_NS (LIMIT_CLOCK_STEP_S * NS_PER_SEC)
 #define CONFIRM_MS 60000 /* longer than a replay of the log, or the first exchange of clocks */

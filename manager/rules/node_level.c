@@ -9,9 +9,9 @@
 
 #include "base/mem.h"
 #include "model/service/tmpfs.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/features.h"
-#include "model/wire/service_policy.h"
+#include "model/wire/network/service_policy.h"
 
 #define OLD_NODES_NAMED 5
 #define FEATURE_DAYS FEATURE_DATA_DEFAULTS /* both came with one release */

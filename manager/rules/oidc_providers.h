@@ -8,7 +8,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 /*
  * Returns the issuer's provider in either form, or NULL if no rule for people has that issuer.

@@ -4,7 +4,7 @@
 #include "manager/session/dns_evidence.h"
 
 #include "manager/member/member.h"
-#include "manager/session/dispatcher.h"
+#include "manager/session/dispatcher/dispatcher.h"
 #include "manager/session/usage.h"
 
 static const struct tunnel_report *evidence_tunnels(struct manager *m, const struct node *n)

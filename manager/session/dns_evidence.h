@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "manager/rules/dns_wanted.h"
+#include "manager/rules/dns/dns_wanted.h"
 
 /* The result is valid while the manager is open. */
 struct dns_evidence manager_dns_evidence(struct manager *m);

@@ -12,8 +12,8 @@
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "model/wire/draining.h"
-#include "model/wire/frontend.h"
+#include "model/wire/network/draining.h"
+#include "model/wire/network/frontend.h"
 
 #define DRAINING_AGAIN_MS 250    /* retry interval, because notes can be lost */
 #define DRAINING_NODES_PER_MS 50 /* a step visits all nodes, so large swarms step less often */

@@ -1,5 +1,5 @@
 /*
- * Pins the images of services that name only a tag (model/value/image_pin.h).
+ * Pins the images of services that name only a tag (model/value/image/image_pin.h).
  *
  *   Agent of a task        Leader                       Other agents
  *   NEEDS_PIN        ->    SURVEY, INSPECT         ->

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "manager/data/data.h"
 #include "manager/data/log_archives.h"
-#include "manager/session/dispatcher.h"
+#include "manager/session/dispatcher/dispatcher.h"
 #include "manager/join/join.h"
 #include "manager/data/service_logs.h"
 #include "manager/session/sharing.h"

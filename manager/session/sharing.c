@@ -11,14 +11,14 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "manager/ca/certify.h"
-#include "manager/rules/image_backups.h"
-#include "manager/session/dispatcher.h"
+#include "manager/rules/backup/image_backups.h"
+#include "manager/session/dispatcher/dispatcher.h"
 #include "manager/session/pinning.h"
 #include "manager/share/tracker.h"
+#include "model/swarm/backup/verification.h"
 #include "model/swarm/service.h"
-#include "model/swarm/slot_data.h"
-#include "model/swarm/verification.h"
-#include "model/value/shipped.h"
+#include "model/swarm/volumes/slot_data.h"
+#include "model/value/stack/shipped.h"
 
 #define STEP_MS 5 /* reports that arrive within this time are handled together */
 /* Names in one request. Its response fits into a report even if all are long shipped sources. */

@@ -20,9 +20,9 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "model/proxy/route.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
-#include "model/value/route_label.h"
+#include "model/value/proxy/route_label.h"
 
 #define AVERAGE_MIN_MS 200 /* shorter averages are too noisy */
 #define PERIODS_VALID 3    /* periods after which a node's report expires */

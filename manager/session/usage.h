@@ -9,7 +9,7 @@
 
 #include "base/limits/monitoring.h"
 #include "manager/store/store.h"
-#include "model/wire/route_health.h"
+#include "model/wire/proxy/route_health.h"
 #include "model/wire/usage.h"
 
 /* Single precision is enough for a graph, and halves the history's size. */

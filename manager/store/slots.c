@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 
 struct slot_service *slots_find(const struct slots *s, const char *service)
 {

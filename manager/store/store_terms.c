@@ -15,10 +15,10 @@
 #include "base/mem.h"
 #include "model/proxy/route.h"
 #include "model/service/affinity.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/encryption.h"
-#include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 
 #define TERM_BITS_MIN 64
 #define HASH_BYTES 6 /* of a text; a label has half for its key and half for its value */

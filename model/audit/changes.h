@@ -11,7 +11,7 @@
  */
 #pragma once
 
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 
 struct container_create;
 struct exec_config;

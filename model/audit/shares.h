@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/swarm/audit.h"
+#include "model/swarm/access/audit.h"
 
 /*
  * Returns a number that stands for the caller. It is the same for all tokens of one OIDC rule. A

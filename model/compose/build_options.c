@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "model/buildkit/attrs.h"
 #include "model/compose/stack.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 /* Returns "REPOSITORY:TAG" in full, or a copy of an invalid reference. The caller frees it. */
 static char *tag_whole(const char *image)

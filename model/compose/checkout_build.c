@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "model/buildkit/attrs.h"
 #include "model/compose/values.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 #define REGISTRY_CACHE "type=registry,ref="
 

@@ -11,7 +11,7 @@
 #include "base/table/table.h"
 #include "model/compose/interpolate.h"
 #include "model/compose/node.h"
-#include "model/value/relative.h"
+#include "model/value/stack/relative.h"
 
 /* What becomes of the `build` sections of services. */
 enum compose_builds {

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/wire/compose.h"
+#include "model/wire/stack/compose.h"
 
 /*
  * Appends the JSON of the stack's struct compose_reading, which may list errors. Returns -EMSGSIZE

@@ -6,7 +6,7 @@
 #include "base/fs/below.h"
 #include "base/limits/ship.h"
 #include "base/str.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 bool compose_source_is_relative(const char *text)
 {

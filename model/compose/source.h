@@ -7,7 +7,7 @@
 #pragma once
 
 #include "model/compose/stack.h"
-#include "model/wire/stack_origin.h"
+#include "model/wire/stack/stack_origin.h"
 
 enum source_secrets { SOURCE_WITH_SECRETS, SOURCE_WITHOUT_SECRETS };
 

@@ -8,7 +8,7 @@
 
 #include "model/compose/project.h"
 #include "model/swarm/service.h"
-#include "model/wire/compose.h"
+#include "model/wire/stack/compose.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_IMAGE_LABEL "com.docker.stack.image"

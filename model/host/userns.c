@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "model/swarm/task_spec.h"
 #include "model/value/labels.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define T struct id_range
 static const struct field id_range_fields[] = {

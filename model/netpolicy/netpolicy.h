@@ -8,7 +8,7 @@
 
 #include "base/addr.h"
 #include "base/table/table.h"
-#include "model/value/route_target.h"
+#include "model/value/proxy/route_target.h"
 
 enum netpolicy_direction { NETPOLICY_FROM, NETPOLICY_TO, NETPOLICY_DIRECTIONS };
 

@@ -19,7 +19,7 @@
  */
 #pragma once
 
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 /* The callback of a provider that has none. Its port is fixed, because many providers compare it.
  */

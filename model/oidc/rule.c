@@ -13,7 +13,7 @@
 #include "base/str.h"
 #include "model/oidc/claims.h"
 #include "model/oidc/client.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define DISCOVERY_PATH ".well-known/openid-configuration"
 

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "model/oidc/jwt.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 /* Returns whether people sign in with the rule. Otherwise jobs exchange identity tokens with it. */
 bool oidc_rule_is_for_people(const struct oidc_rule_spec *spec);

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/proxy.h"
 
 /*
  * Finds the longest zone among `entries`, each ZONE=SECRET, that contains the host. Returns it as a

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/proxy.h"
 
 bool acme_is_configured(const struct acme_settings *s);
 /* Returns whether ACME is configured and its CA may be able to validate the host. */

@@ -11,9 +11,9 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/routes.h"
 #include "model/proxy/users.h"
-#include "model/value/http_name.h"
 #include "model/value/labels.h"
-#include "model/value/route_label.h"
+#include "model/value/proxy/http_name.h"
+#include "model/value/proxy/route_label.h"
 
 #define ACME_PATH "/.well-known/acme-challenge"
 

@@ -12,7 +12,7 @@
 
 #include "base/table/table.h"
 #include "model/proxy/options.h"
-#include "model/value/route_target.h"
+#include "model/value/proxy/route_target.h"
 
 #define ROUTE_UI "ui" /* the `id` of the web UI's route */
 

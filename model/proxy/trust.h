@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/swarm/proxy_front.h"
+#include "model/swarm/proxy/proxy_front.h"
 
 /* Returns a sentence if a trusted subnet contains the node's address, or NULL. The caller frees it.
  */

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "model/value/http_name.h"
+#include "model/value/proxy/http_name.h"
 
 #define BASE64URL "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 

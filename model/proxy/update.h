@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "model/swarm/proxy_front.h"
+#include "model/swarm/proxy/proxy_front.h"
 #include "model/proxy/route.h"
 
 struct proxy_certificate {

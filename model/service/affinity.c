@@ -10,7 +10,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/swarm/affinity.h"
 #include "base/mem.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
 
 static const char *affinity_stack(const struct service_spec *spec)

@@ -10,7 +10,7 @@
 #include "base/str.h"
 #include "model/problem/reason.h"
 #include "model/service/task_error.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 
 /* The deployment's record takes precedence, because a rollback may have stopped the task since. */
 struct task_failure *task_failure_new(const char *service, const struct deployment *d,

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/swarm/failure.h"
+#include "model/swarm/update/failure.h"
 
 struct deployment;
 struct task;

@@ -4,7 +4,7 @@
 #include "model/service/deployment_rules.h"
 
 #include "base/clock.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
 
 const struct update_config *deployment_config(const struct service *s)

@@ -1,5 +1,6 @@
 /*
- * Rules about deployments (model/swarm/deployment.h) on which the updater and its observers agree.
+ * Rules about deployments (model/swarm/update/deployment.h) on which the updater and its observers
+ * agree.
  */
 #pragma once
 

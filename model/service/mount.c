@@ -12,11 +12,11 @@
 #include "base/parse.h"
 #include "base/str.h"
 #include "model/service/tmpfs.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
-#include "model/value/shipped.h"
-#include "model/value/volume_driver.h"
+#include "model/value/stack/shipped.h"
+#include "model/value/volumes/volume_driver.h"
 
 static int mount_invalid(const struct mount *m, struct err *e, const char *what)
 {

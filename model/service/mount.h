@@ -56,7 +56,7 @@ bool mount_is_anonymous(const struct mount *m);
 /* Returns whether the service's data counts as disposable: it is a job, or its labels say so. */
 bool service_data_is_disposable(const struct service_spec *spec);
 
-/* Returns whether the mount shows shipped files (model/value/shipped.h). */
+/* Returns whether the mount shows shipped files (model/value/stack/shipped.h). */
 bool mount_is_shipped(const struct mount *m);
 /* Returns whether any mount of the specification does. */
 bool mounts_have_shipped(const struct task_spec *spec);

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/swarm/stack_record.h"
+#include "model/swarm/stack/stack_record.h"
 #include "model/swarm/task.h"
 
 enum quota_resource { QUOTA_TASKS, QUOTA_CPUS, QUOTA_MEMORY, QUOTA_RESOURCES };

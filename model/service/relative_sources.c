@@ -14,9 +14,9 @@
 #include "base/str.h"
 #include "base/strset.h"
 #include "model/service/mount.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 enum source_kind {
 	SOURCE_UNDECIDED,

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "model/swarm/service.h"
-#include "model/value/relative.h"
+#include "model/value/stack/relative.h"
 
 /* What is known about the stack's earlier deployments. The functions may be NULL. */
 struct relative_history {

@@ -8,7 +8,7 @@
 #include "base/limits/container.h"
 #include "base/limits/swarm/secret.h"
 #include "base/mem.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
 
 #define ENTRY_BLANKS " \t\r\n"

@@ -11,7 +11,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/labels.h"
 
 #define SLUG_LEN 40    /* characters of the path that the name of an unnamed volume repeats */

@@ -4,13 +4,13 @@
  * An *unnamed volume* is a volume mount without a source, or a VOLUME of the image that no mount
  * covers. A node names it after the service, the path and the slot, so that it outlasts the task.
  * Once a task has written to it, the managers treat it as one more named volume of the service
- * (model/swarm/mount_facts.h).
+ * (model/swarm/volumes/mount_facts.h).
  */
 #pragma once
 
 #include "model/service/mount.h"
 #include "model/swarm/service.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 /* Returns the mount that follows `after`, the first one for NULL, or NULL at the end. */
 const struct mount *service_mount_next(const struct service *svc, const struct mount *after);

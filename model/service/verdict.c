@@ -11,7 +11,7 @@
 #include "model/service/deployment_rules.h"
 #include "model/service/schedule.h"
 #include "model/swarm/status_codes.h"
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 #include "model/value/labels.h"
 
 void verdict_begin(struct verdict *v, const struct service *before, const struct service_spec *sent)

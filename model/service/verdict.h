@@ -2,14 +2,14 @@
  * The verdict on one change of a service.
  *
  * Whoever waits for a change passes successive states of the service to verdict_take(), which does
- * no I/O. If the change began or joined a deployment (model/swarm/deployment.h), the verdict is
- * that of the managers. Jobs, scaling, changes that replace no task and dockerd have
- * no deployment, so there it follows from the tasks and UpdateStatus. The result of an earlier
- * change never counts, and a later change supersedes this one.
+ * no I/O. If the change began or joined a deployment (model/swarm/update/deployment.h), the verdict
+ * is that of the managers. Jobs, scaling, changes that replace no task and dockerd have no
+ * deployment, so there it follows from the tasks and UpdateStatus. The result of an earlier change
+ * never counts, and a later change supersedes this one.
  */
 #pragma once
 
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 
 #define VERDICT_MONITOR_NS (5 * 1000000000LL) /* default time that tasks must stay ready */
 

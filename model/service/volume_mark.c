@@ -4,9 +4,9 @@
 #include "model/service/volume_mark.h"
 
 #include "base/str.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_driver.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_driver.h"
+#include "model/value/volumes/volume_kept.h"
 
 bool mount_is_declared(const struct mount *m, const char *stack)
 {

@@ -67,7 +67,7 @@ extern const struct table encryption_settings_table;
 
 /* What applies to services that do not say otherwise. In an update, an empty one removes it. */
 struct service_defaults {
-	char *publish_on; /* see model/wire/publish_on.h */
+	char *publish_on; /* see model/wire/network/publish_on.h */
 	struct table_rest *rest;
 };
 extern const struct table service_defaults_table;

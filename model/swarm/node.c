@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/proxy.h"
 
 static const char *const role_names[] = {"worker", "manager"};
 static const char *const availability_names[] = {"active", "pause", "drain"};

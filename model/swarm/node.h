@@ -10,7 +10,7 @@
 #include "model/swarm/object.h"
 #include "model/swarm/task.h"
 #include "model/value/clock_mark.h"
-#include "model/value/sticky.h"
+#include "model/value/volumes/sticky.h"
 
 enum node_role { ROLE_WORKER, ROLE_MANAGER };
 enum node_availability { AVAILABILITY_ACTIVE, AVAILABILITY_PAUSE, AVAILABILITY_DRAIN };

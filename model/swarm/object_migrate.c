@@ -8,8 +8,8 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "model/swarm/backup/repository.h"
 #include "model/swarm/node.h"
-#include "model/swarm/repository.h"
 #include "model/swarm/service.h"
 #include "model/swarm/status_codes.h"
 #include "model/value/labels.h"

@@ -3,16 +3,16 @@
  */
 #include "model/swarm/service.h"
 
-#include "model/swarm/image_follow.h"
-#include "model/swarm/retention_start.h"
-#include "model/swarm/version.h"
+#include "model/swarm/backup/retention_start.h"
+#include "model/swarm/follow/image_follow.h"
+#include "model/swarm/update/version.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 
 static const char *const protocol_names[] = {"tcp", "udp", "sctp"};
 static const char *const publish_names[] = {"ingress", "host"};

@@ -5,14 +5,14 @@
  */
 #pragma once
 
-#include "model/swarm/mount_facts.h"
 #include "model/swarm/task_spec.h"
+#include "model/swarm/volumes/mount_facts.h"
 #include "model/value/autoscale.h"
 #include "model/value/clock_mark.h"
-#include "model/value/rebalance.h"
-#include "model/value/route_target.h"
-#include "model/value/sticky.h"
-#include "model/value/update.h"
+#include "model/value/proxy/route_target.h"
+#include "model/value/update/rebalance.h"
+#include "model/value/update/update.h"
+#include "model/value/volumes/sticky.h"
 
 struct replicated_mode {
 	uint64_t *replicas; /* NULL means 1 */
@@ -114,7 +114,7 @@ struct service {
 	 */
 	uint64_t repeated_version;
 	bool pending_delete;
-	bool link_local_by_label; /* see model/wire/service_link_local.h */
+	bool link_local_by_label; /* see model/wire/network/service_link_local.h */
 	struct update_status *update_status;
 	struct update_run update;
 	struct deployment *deployment; /* see service_deployment() in deployment.h */
@@ -136,7 +136,7 @@ struct service {
 	struct image_follow *follow; /* see image_follow.h; NULL if it has never followed its tag */
 	struct retention_start *retention_start; /* see retention_start.h; may be NULL */
 	uint64_t client_run; /* the run of `docker stack deploy` that last sent it, or 0 */
-	uint64_t stack_life; /* see manager/rules/stack_life.h; 0 if it is unknown */
+	uint64_t stack_life; /* see manager/rules/stack/stack_life.h; 0 if it is unknown */
 	struct table_rest *rest;
 };
 extern const struct table service_table;

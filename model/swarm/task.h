@@ -8,8 +8,8 @@
 
 #include "model/swarm/object.h"
 #include "model/swarm/task_spec.h"
-#include "model/value/rebalance.h"
-#include "model/value/update.h"
+#include "model/value/update/rebalance.h"
+#include "model/value/update/update.h"
 
 /* The numbers are Swarm's. A task's state never decreases. */
 enum task_state {
@@ -45,7 +45,8 @@ struct container_status {
 	int64_t exit_code;
 	char *health_output; /* of the health or readiness probe that it is failing or has failed */
 	struct strs image_volumes; /* the paths of its image's VOLUMEs that no mount covers */
-	char *listened; /* a port list (model/value/port_list.h): the targets that it has opened */
+	char *listened; /* a port list (model/value/network/port_list.h): the targets that it has
+			   opened */
 	bool local_volumes;          /* it mounts volumes, and none of them is a plugin's */
 	struct strs written_volumes; /* the paths of its slot's unnamed volumes that hold data */
 	struct strs network_mounts;  /* the targets of writable mounts that are on no local disk */
@@ -204,7 +205,8 @@ struct task {
 	struct task_quota *quota;  /* NULL if it has none of that */
 	uint32_t overlap;          /* enum task_overlap; set only in assignments */
 	uint32_t route;            /* enum task_route; set only in assignments */
-	/* A digest (model/value/sticky.h) of the volumes that its node must not create. Likewise.
+	/* A digest (model/value/volumes/sticky.h) of the volumes that its node must not create.
+	 * Likewise.
 	 */
 	struct bytes volumes;
 	char *required_ports; /* a port list: it is not RUNNING until it listens there. Likewise */

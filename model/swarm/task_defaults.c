@@ -8,7 +8,7 @@
 
 #include "base/limits/swarm/task_defaults.h"
 #include "base/mem.h"
-#include "model/value/log_driver.h"
+#include "model/value/logs/log_driver.h"
 
 struct task_defaults {
 	struct driver log;

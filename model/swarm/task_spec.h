@@ -8,7 +8,7 @@
 
 #include "model/swarm/object.h"
 #include "model/value/generic.h"
-#include "model/value/image_pin.h"
+#include "model/value/image/image_pin.h"
 
 struct empty {
 	struct table_rest *rest;

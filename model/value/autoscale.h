@@ -3,7 +3,7 @@
  *
  * Labels on a replicated service set its replica count from the load of its tasks. This file
  * reads those labels, and defines the measurements that agents report, and the status that the
- * leader shows. The algorithm is in manager/rules/autoscale.h.
+ * leader shows. The algorithm is in manager/rules/service/autoscale.h.
  */
 #pragma once
 

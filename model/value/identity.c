@@ -12,7 +12,7 @@
 #include "base/limits/swarm/oidc.h"
 #include "base/mem.h"
 #include "base/str.h"
-#include "model/value/author_marks.h"
+#include "model/value/follow/author_marks.h"
 
 #define NAME_MARK "name="
 #define SUBJECT_MARK " sub="

@@ -24,7 +24,7 @@
 #include "base/text/typo.h"
 #include "model/value/features.h"
 #include "model/value/lifetime.h"
-#include "model/value/route_label.h"
+#include "model/value/proxy/route_label.h"
 
 #undef LABEL_ROW
 #define LABEL_ROW(label, where, kind, text, ...) \

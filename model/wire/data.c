@@ -3,7 +3,7 @@
  */
 #include "model/wire/data.h"
 
-#include "model/wire/log_archive.h"
+#include "model/wire/logs/log_archive.h"
 
 #define T struct data_task
 static const struct field data_task_fields[] = {

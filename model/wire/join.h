@@ -1,7 +1,7 @@
 /*
  * The messages of a join (STREAM_JOIN).
  *
- * A joining node (node/swarm_join.c) sends one request, and a manager (manager/join/join.c)
+ * A joining node (node/swarm/swarm_join.c) sends one request, and a manager (manager/join/join.c)
  * sends one response.
  */
 #pragma once

@@ -38,7 +38,7 @@
 
 #include <errno.h>
 
-#include "model/value/route_target.h"
+#include "model/value/proxy/route_target.h"
 #include "model/wire/data.h"
 #include "model/value/generation.h"
 #include "model/swarm/registration.h"
@@ -47,7 +47,7 @@
 #include "model/wire/share.h"
 #include "model/swarm/task.h"
 #include "model/value/autoscale.h"
-#include "model/wire/trace.h"
+#include "model/wire/network/trace.h"
 
 /*
  * The -EACCES message with which a manager rejects a removed node. Do not reword it: a removed
@@ -84,14 +84,15 @@ enum session_frame {
 	SESSION_KEYS = 16, /* a session_keys, to the agent (model/swarm/encryption.h) */
 	/* A share_report from the agent, or a share_order to it (model/wire/share.h). */
 	SESSION_SHARE = 27,
-	SESSION_TRACE = 36,     /* a trace_note to or from another node (model/wire/trace.h) */
+	SESSION_TRACE = 36, /* a trace_note to or from another node (model/wire/network/trace.h) */
 	SESSION_WITHDRAWN = 28, /* a session_withdrawn, to the agent */
 	/* A tunnel_targets to the agent, and a usage_report from it (model/wire/usage.h). */
 	SESSION_USAGE = 37,
 	SESSION_PROXY = 38, /* a proxy_update, to the agent (model/proxy/update.h) */
-	/* A volume_orders to the agent, or a volume_results from it (model/wire/volume_order.h). */
+	/* A volume_orders to the agent, or a volume_results from it
+	   (model/wire/volumes/volume_order.h). */
 	SESSION_VOLUMES = 39,
-	SESSION_VOLUME_QUERY = 45, /* both directions (model/wire/volume_query.h) */
+	SESSION_VOLUME_QUERY = 45, /* both directions (model/wire/volumes/volume_query.h) */
 };
 
 /* The version of a network's peer table that the agent has. */

@@ -31,7 +31,7 @@
 #pragma once
 
 #include "base/table/table.h"
-#include "model/value/image_pin.h"
+#include "model/value/image/image_pin.h"
 
 #define SHARE_REPEAT_MS 2000 /* the interval at which an unchanged PENDING is repeated */
 

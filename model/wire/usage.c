@@ -9,7 +9,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
-#include "model/wire/log_archive.h"
+#include "model/wire/logs/log_archive.h"
 
 #define T struct usage_sample
 static const struct field usage_sample_fields[] = {

@@ -3,8 +3,8 @@
  */
 #include "model/wire/versions.h"
 
-#include "model/swarm/failure.h"
 #include "model/swarm/service.h"
+#include "model/swarm/update/failure.h"
 #include "model/value/identity.h"
 
 #define T struct version_view

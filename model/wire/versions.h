@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 struct version_view {
 	uint64_t number;

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "base/table/table.h"
-#include "model/value/publish_address.h"
+#include "model/value/network/publish_address.h"
 #include "net/balance/path.h"
 #include "net/bridge/publish.h"
 #include "net/kernel/probe.h"

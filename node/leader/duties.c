@@ -4,7 +4,7 @@
 #include "node/leader/duties.h"
 
 #include "base/mem.h"
-#include "node/leader/stack_poller.h"
+#include "node/leader/follow/stack_poller.h"
 
 static const struct duty_type *const types[] = {
 	&stack_guard_duty,  &stack_expirer_duty, &image_follower_duty,

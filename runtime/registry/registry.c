@@ -5,7 +5,7 @@
 
 #include "base/limits/image.h"
 #include "base/text/base64.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/registry_host.h"
 #include "runtime/registry/request.h"
 #include "runtime/registry/registry_impl.h"
 

@@ -1,4 +1,4 @@
-"""Shipped files that a test puts on a node itself, in the stored form that model/value/shipped.h defines."""
+"""Shipped files that a test puts on a node itself, in the stored form that model/value/stack/shipped.h defines."""
 
 import io
 import json

@@ -2,7 +2,7 @@
 The synchronization of a zone's address records (agent/dns), against Knot and the mock of Cloudflare.
 
 dns-sync-tool makes one synchronization. It and the providers share a network namespace without a route to anywhere
-else. tests/unit/agent/test_zone_plan.c tests the rules themselves.
+else. tests/unit/agent/dns/test_zone_plan.c tests the rules themselves.
 """
 
 import contextlib

@@ -1,6 +1,6 @@
 """
 An update fails if a new task crashes late, or does not listen on a published port that the old tasks serve.
-tests/unit/manager/test_controller_crash.c has the rules.
+tests/unit/manager/update/test_controller_crash.c has the rules.
 """
 
 import pytest

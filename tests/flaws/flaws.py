@@ -53,7 +53,7 @@ FLAWS = [
     Flaw("CVE-2021-41091", [Edit(
         "agent/host.c", "dir_make(engine->config.data_root, 0710, err)",
         "dir_make(engine->config.data_root, 0755, err)"),
-        Edit("main/daemon_root.c", "dir_make(r->path, 0710, e)", "dir_make(r->path, 0755, e)")],
+        Edit("main/daemon/daemon_root.c", "dir_make(r->path, 0710, e)", "dir_make(r->path, 0755, e)")],
          "host/test_daemon_killed.py::test_the_data_root_is_closed_to_others"),
     Flaw("CVE-2022-29162", [Edit(
         "runtime/oci/exec.c", "&p->capabilities.permitted};",

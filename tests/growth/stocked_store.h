@@ -12,9 +12,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "manager/rules/service_spec.h"
+#include "manager/rules/update/service_spec.h"
 #include "manager/store/changes.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 

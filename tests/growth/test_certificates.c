@@ -2,7 +2,7 @@
  * The leader's work on certificates does not grow with the number of routes.
  */
 #include "growth/work.h"
-#include "unit/manager/acme_rig.h"
+#include "unit/manager/proxy/acme_rig.h"
 
 /* The certificates exist already, because the cost of issuing would hide any other. */
 static struct work route_replace_among(unsigned n)

@@ -4,7 +4,7 @@
  */
 #include "growth/work.h"
 #include "model/value/labels.h"
-#include "unit/manager/controllers_large.h"
+#include "unit/manager/controller/controllers_large.h"
 
 #define NODES 70 /* enough for the scheduler's shortlists */
 #define TASKS 80

@@ -3,7 +3,7 @@
  */
 #include "growth/work.h"
 
-#include "unit/manager/dispatcher_rig.h"
+#include "unit/manager/dispatcher/dispatcher_rig.h"
 
 #define SMALL 40
 #define LARGE (SMALL * WORK_GROWTH)

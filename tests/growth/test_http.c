@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <time.h>
 
-#include "unit/base/http_fixture.h"
+#include "unit/base/http/http_fixture.h"
 
 #define CLIENTS 16
 #define REQUEST "POST /x HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}"

@@ -4,7 +4,7 @@
  */
 #include "growth/work.h"
 #include "manager/impact/prediction.h"
-#include "unit/manager/controllers_large.h"
+#include "unit/manager/controller/controllers_large.h"
 
 #define NODES 5
 #define SMALL 8

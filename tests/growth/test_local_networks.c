@@ -4,7 +4,7 @@
  * The other containers have addresses, names and links, but no devices.
  */
 #include "growth/work.h"
-#include "unit/agent/networks_rig.h"
+#include "unit/agent/network/networks_rig.h"
 
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_links.h"

@@ -5,15 +5,15 @@
  * calls, bytes of netlink requests and bytes of nftables scripts. The scripts are not run here;
  * test_nftables.c counts that.
  */
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "growth/inline_pool.h"
 #include "growth/work.h"
-#include "unit/agent/networks_rig.h"
+#include "unit/agent/network/networks_rig.h"
 
 #include <stdatomic.h>
 #include <sys/syscall.h>
 
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 
 #define NET "n1e2t3w4o5r6k7i8d9a0b1c2d"
 #define SMALL 20u

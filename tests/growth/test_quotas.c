@@ -3,8 +3,8 @@
  * stack's tasks. It is linear in the services that share the quota.
  */
 #include "growth/work.h"
-#include "unit/manager/controllers_large.h"
-#include "unit/manager/quota_rig.h"
+#include "unit/manager/access/quota_rig.h"
+#include "unit/manager/controller/controllers_large.h"
 
 #define SMALL 20
 

@@ -3,9 +3,9 @@
  */
 #include "growth/work.h"
 
-#include "unit/manager/proxy_rig.h"
+#include "unit/manager/proxy/proxy_rig.h"
 
-#include "manager/control/control_route.h"
+#include "manager/control/proxy/control_route.h"
 
 #define SMALL 100
 #define SPEC                                                                                       \

@@ -8,7 +8,7 @@
 #include "base/limits/swarm/audit.h"
 #include "manager/audit/audit_log.h"
 #include "model/swarm/service.h"
-#include "unit/manager/raft_rig.h"
+#include "unit/manager/raft/raft_rig.h"
 #include "unit/timing.h"
 
 #define SMALL ((size_t)50)

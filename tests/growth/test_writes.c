@@ -12,10 +12,10 @@
 #include "base/limits/swarm/resources.h"
 #include "manager/control/control.h"
 #include "manager/netmap/netmap.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
-#include "model/wire/stack_request.h"
-#include "unit/manager/controllers.h"
+#include "model/wire/stack/stack_request.h"
+#include "unit/manager/controller/controllers.h"
 
 #define SMALL 80
 #define LARGE (SMALL * WORK_GROWTH)

@@ -1,6 +1,6 @@
 """
-A container's exit does not sync the host's disk, because the daemon holds its overlay (agent/engine/overlay_holds.h).
-The timer keeps the holds from being released in the background.
+A container's exit does not sync the host's disk, because the daemon holds its overlay
+(agent/engine/network/overlay_holds.h). The timer keeps the holds from being released in the background.
 """
 
 import contextlib

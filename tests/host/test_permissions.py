@@ -1,8 +1,8 @@
 """
 What a deploy token may put into its stack, through the API of a real daemon and with real clients.
 
-tests/unit/manager/test_policy_fields.c tries every field. This file shows that the checks are reached from HTTP, that
-what clients send by default passes them, and that nodes verify volumes.
+tests/unit/manager/access/test_policy_fields.c tries every field. This file shows that the checks are reached
+from HTTP, that what clients send by default passes them, and that nodes verify volumes.
 """
 
 import contextlib

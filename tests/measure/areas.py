@@ -5,11 +5,13 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 AREAS = {
     "raft": ("manager/raft/*.c", "manager/replica/*.c"),
-    "recovery": (*(f"node/swarm_{name}.c" for name in ("call", "clone", "follow", "found", "generation", "recover",
-                                                       "restore", "survey", "yield")),
+    "recovery": (*(f"node/swarm/recovery/swarm_{name}.c"
+                   for name in ("call", "clone", "found", "generation", "recover", "restore", "survey", "yield")),
+                 "node/swarm/swarm_follow.c",
                  "node/state/*.c", "manager/member/manager_rollback.c", "manager/member/manager_duplicate.c",
-                 "api/cluster/backup.c", "api/cluster/recovery.c", "model/wire/backup.c", "model/wire/recovery.c"),
-    "access": ("manager/access/*.c", "manager/control/control_access.c", "api/access/*.c"),
+                 "api/cluster/recovery/backup.c", "api/cluster/recovery/recovery.c",
+                 "model/wire/backup/backup.c", "model/wire/recovery.c"),
+    "access": ("manager/access/*.c", "manager/control/access/control_access.c", "api/access/*.c"),
     "runtime": ("runtime/container/**/*.c",),
 }
 

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "manager/controller/update.h"
+#include "manager/controller/update/update.h"
 #include "manager/problems/service_problems.h"
 #include "manager/rules/secret_use.h"
 #include "manager/store/changes.h"

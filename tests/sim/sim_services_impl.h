@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "manager/replica/membership.h"
 #include "manager/replica/replica.h"
-#include "manager/rules/service_spec.h"
+#include "manager/rules/update/service_spec.h"
 #include "sim/sim_node.h"
 #include "sim/sim_workload.h"
 #include "unit/manager/data_rules.h"

@@ -4,7 +4,7 @@
  * Whatever the managers believe, at most one task per slot may run on nodes that were not declared
  * down. With start-first or during a relocation, one more is allowed.
  */
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 #include "model/value/labels.h"
 #include "sim/sim_services_impl.h"
 

@@ -206,7 +206,7 @@ ROOMS = {
         "relay": [],
         "leader": [],
         "leader/backup": ["leader"],
-        ".": ["state", "relay", "leader"],
+        "swarm": ["state", "relay", "leader"],
     },
     "cli": {
         ".": [],

@@ -15,11 +15,11 @@ ALLOWED = {
     "model/swarm/object_migrate.c": "it reads the messages of releases that store no codes",
     "model/swarm/status_codes.c": "it reads the failed task from an update's message",
     "cli/refusal.c": "it reads the messages of dockerd and of the previous release",
-    "node/leader/commit_build.c": "BuildKit's protocol marks a cancelled step by its message",
+    "node/leader/follow/commit_build.c": "BuildKit's protocol marks a cancelled step by its message",
     "cli/migrate/daemon.c": "it only quotes a part of a message",
     "cli/service/port_forward.c": "a stream's error frame holds only text",
     "manager/access/policy_report.c": "it only avoids repeating words in a message",
-    "manager/control/control_stack.c": "it only avoids repeating a message",
+    "manager/control/stack/control_stack.c": "it only avoids repeating a message",
     "runtime/container/launch/external.c": "it reads the output of another runtime",
 }
 

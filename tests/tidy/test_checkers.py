@@ -220,7 +220,7 @@ def test_only_the_spawn_helper_starts_programs(tmp_path):
 @pytest.mark.parametrize("owner, other, name", [
     ("runtime/tool/tool_spawn.c", "builder/source/a.c", "seccomp_connect_spawn"),
     ("runtime/registry/download.c", "runtime/registry/a.c", "curl_easy_init"),
-    ("agent/engine/container_get.c", "agent/engine/a.c", "net_dial_socket"),
+    ("agent/engine/container/container_get.c", "agent/engine/a.c", "net_dial_socket"),
     ("cli/wait.c", "cli/swarm/a.c", "usleep"),
     ("base/timer.c", "agent/a.c", "uv_timer_init"),
     ("base/job.c", "api/a.c", "uv_queue_work"),

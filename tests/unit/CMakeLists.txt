@@ -98,7 +98,7 @@ foreach(source cli/test_build_solve.c model/test_api_fields.c model/test_compose
 		COMPILE_DEFINITIONS TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}/${directory}")
 endforeach()
 if(TARGET unit_limits_test_host_shutdown)
-	target_sources(unit_limits_test_host_shutdown PRIVATE ${PROJECT_SOURCE_DIR}/main/daemon_shutdown.c)
+	target_sources(unit_limits_test_host_shutdown PRIVATE ${PROJECT_SOURCE_DIR}/main/daemon/daemon_shutdown.c)
 endif()
 if(TARGET unit_limits_test_sso)
 	target_link_libraries(unit_limits_test_sso PRIVATE shoal_cli)

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "agent/container/exec/exec_live.h"
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_exec.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/container/engine_exec.h"
+#include "agent/engine/container/shim_link.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/id.h"

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "agent/container/state/container_live.h"
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "runtime/container/shim/shim_client.h"
 
 struct exec_live {

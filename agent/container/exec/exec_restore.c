@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "agent/container/exec/exec_live.h"
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/engine.h"

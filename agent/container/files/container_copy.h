@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_copy.h"
+#include "agent/engine/container/engine_copy.h"
 #include "model/host/userns.h"
 
 /* ---- container_copy_path.c ---- */

@@ -3,8 +3,8 @@
  */
 #include "agent/container/mounts/container_init_layer.h"
 #include "agent/container/state/container_live.h"
-#include "agent/engine/archive_out.h"
-#include "agent/engine/engine_archive.h"
+#include "agent/engine/container/archive_out.h"
+#include "agent/engine/container/engine_archive.h"
 #include "runtime/image/snapshot/snapshot_tar.h"
 
 struct export_job {

@@ -10,7 +10,7 @@
 
 #include "agent/container/mounts/container_view.h"
 #include "agent/container/state/container_live.h"
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "runtime/container/process/user.h"

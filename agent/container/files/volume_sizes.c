@@ -2,7 +2,7 @@
  * Measures the disk usage of volumes, as one walk with a job per volume.
  */
 #include "agent/container/files/container_walk.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/volume_local.h"
 
 struct measuring {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "agent/container/container_writers.h"
-#include "agent/engine/engine_transfer.h"
+#include "agent/engine/volumes/engine_transfer.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"

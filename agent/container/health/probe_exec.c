@@ -9,9 +9,9 @@
 
 #include "agent/container/exec/exec_live.h"
 #include "agent/container/health/probe.h"
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_exec.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/container/engine_exec.h"
+#include "agent/engine/container/shim_link.h"
 #include "base/id.h"
 
 #define CODE_NOT_STARTED 126

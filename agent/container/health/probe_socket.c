@@ -2,14 +2,14 @@
  * HTTP and TCP probes.
  *
  * A probe keeps one socket in the container's network namespace for all its attempts
- * (agent/engine/container_get.h).
+ * (agent/engine/container/container_get.h).
  */
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
 
 #include "agent/container/health/probe.h"
-#include "agent/engine/container_get.h"
+#include "agent/engine/container/container_get.h"
 #include "model/host/probe_response.h"
 
 struct socket_probe {

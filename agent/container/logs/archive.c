@@ -1,5 +1,5 @@
 /*
- * Keeps the log archive within its settings. See agent/engine/engine_log_archive.h.
+ * Keeps the log archive within its settings. See agent/engine/logs/engine_log_archive.h.
  *
  * The engine knows only the archive's totals. It adds each new log to them, and reads the
  * directory again when they exceed a limit or the oldest log expires.

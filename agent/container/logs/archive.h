@@ -1,9 +1,10 @@
 /*
- * The log archive, as the removal of containers uses it. See agent/engine/engine_log_archive.h.
+ * The log archive, as the removal of containers uses it. See
+ * agent/engine/logs/engine_log_archive.h.
  */
 #pragma once
 
-#include "agent/engine/engine_log_archive.h"
+#include "agent/engine/logs/engine_log_archive.h"
 
 struct log_archive *archive_new(void);
 void archive_free(struct log_archive *a);

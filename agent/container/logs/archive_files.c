@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "base/fnv.h"
 #include "base/log.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define SERVICE_NAME_MAX 63 /* with this and LIMIT_ARCHIVE_STACK, a name fits into NAME_MAX */
 #define DELETED "deleted"   /* the name of a log while it is being deleted */

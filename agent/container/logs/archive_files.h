@@ -7,7 +7,7 @@
 #pragma once
 
 #include "agent/container/logs/log_cursor.h"
-#include "agent/engine/engine_log_archive.h"
+#include "agent/engine/logs/engine_log_archive.h"
 
 /* Returns `root`. The caller frees it. */
 char *archive_root(const struct engine *engine);

@@ -1,5 +1,5 @@
 /*
- * Selects the archived logs for a request. See agent/engine/engine_log_archive.h.
+ * Selects the archived logs for a request. See agent/engine/logs/engine_log_archive.h.
  *
  * The containers are listed before the archive, and a log moves only from the first to the second.
  * A log that moves meanwhile is therefore found at least once, and its name reveals a duplicate.

@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/limits/logging.h"
 #include "base/log.h"
-#include "model/value/log_options.h"
+#include "model/value/logs/log_options.h"
 #include "runtime/container/shim/log_helper.h"
 
 char *container_log_path(const struct engine *engine, const struct container *c)

@@ -17,9 +17,9 @@
 #include "agent/container/logs/container_log.h"
 #include "agent/container/logs/log_cursor.h"
 #include "agent/container/state/container_compact.h"
-#include "agent/engine/engine_attach.h"
-#include "agent/engine/engine_log_gaps.h"
-#include "agent/engine/engine_logs.h"
+#include "agent/engine/container/engine_attach.h"
+#include "agent/engine/logs/engine_log_gaps.h"
+#include "agent/engine/logs/engine_logs.h"
 #include "base/clock.h"
 #include "base/limits/container.h"
 

@@ -5,7 +5,7 @@
 
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/state/container_op.h"
-#include "agent/engine/overlay_holds.h"
+#include "agent/engine/network/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/network/network.h"
 #include "base/log.h"

@@ -8,7 +8,7 @@
 #include "agent/container/mounts/layers_mount.h"
 #include "agent/container/mounts/mount_points.h"
 #include "agent/container/spec/container_spec.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 static bool mount_is_image(const struct container_mount *m)
 {

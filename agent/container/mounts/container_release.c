@@ -16,7 +16,7 @@
 #include "base/limits/volume.h"
 #include "base/log.h"
 #include "base/timer.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define POLL_MS 100 /* interval of the checks for what has no callback */
 

@@ -19,7 +19,7 @@
 #include "agent/container/mounts/container_view.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/spec/userns_spec.h"
-#include "agent/engine/overlay_holds.h"
+#include "agent/engine/network/overlay_holds.h"
 #include "base/file.h"
 #include "base/fs/lookup.h"
 #include "runtime/container/root/mount.h"

@@ -14,7 +14,7 @@
 #include "base/fs/create.h"
 #include "base/path/path_pattern.h"
 #include "base/str.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 struct mount_point {
 	char *path; /* in the layer */

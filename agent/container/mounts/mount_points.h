@@ -1,5 +1,5 @@
 /*
- * Mount points below a directory of shipped files (model/value/shipped.h).
+ * Mount points below a directory of shipped files (model/value/stack/shipped.h).
  *
  * The directory is read-only, so the runtime cannot create them there. They go into a layer beneath
  * the files instead, where they hide nothing and change no mode.

@@ -1,11 +1,11 @@
 /*
- * Listing the host's CDI devices for `info`. See agent/engine/engine_devices.h.
+ * Listing the host's CDI devices for `info`. See agent/engine/container/engine_devices.h.
  */
 #include <string.h>
 
 #include "agent/container/spec/cdi.h"
+#include "agent/engine/container/engine_devices.h"
 #include "agent/engine/engine_defaults.h"
-#include "agent/engine/engine_devices.h"
 #include "agent/engine/engine_impl.h"
 #include "base/strset.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "model/host/container.h"
-#include "model/value/log_driver.h"
+#include "model/value/logs/log_driver.h"
 
 #define CONTAINER_MEMORY_MIN (6LL << 20) /* bytes; the lowest limit that Docker accepts */
 

@@ -2,13 +2,13 @@
  * Attaching to a container or an exec.
  *
  * Each client has its own connection to the shim, so a slow one does not delay the others. See
- * struct engine_attach in agent/engine/engine_attach.h.
+ * struct engine_attach in agent/engine/container/engine_attach.h.
  */
 #include <errno.h>
 #include <string.h>
 
 #include "agent/container/state/container_live.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/shim_link.h"
 #include "base/limits/container.h"
 
 #define CONNECT_MS 10000

@@ -3,8 +3,8 @@
  */
 #pragma once
 
+#include "agent/engine/container/engine_attach.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_attach.h"
 
 /* Clients that are attached, or will be once the shim exists. */
 struct attaches {

@@ -12,7 +12,7 @@
 #include "agent/container/state/container_attach.h"
 #include "agent/container/state/container_phase.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_logs.h"
+#include "agent/engine/logs/engine_logs.h"
 #include "base/db/db.h"
 #include "base/timer.h"
 

@@ -8,7 +8,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/volume/mount_call.h"
 #include "base/limits/ids.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define QUEUE_KEY_MAX 4096 /* bytes of a queue's key; further paths are left out */
 

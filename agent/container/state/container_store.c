@@ -6,7 +6,7 @@
 #include "agent/container/state/container_compact.h"
 #include "base/log.h"
 #include "base/table/json_series.h"
-#include "model/value/volume_driver.h"
+#include "model/value/volumes/volume_driver.h"
 
 #define DOC_MAX (8u << 20)
 

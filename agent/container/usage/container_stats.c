@@ -10,7 +10,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/usage/container_usage.h"
 #include "agent/container/usage/host_use.h"
-#include "agent/engine/engine_stats.h"
+#include "agent/engine/container/engine_stats.h"
 #include "base/clock.h"
 #include "base/limits/stats.h"
 #include "base/timer.h"

@@ -6,7 +6,7 @@
 
 #include "agent/container/state/container_live.h"
 #include "agent/container/usage/host_use.h"
-#include "agent/engine/engine_stats.h"
+#include "agent/engine/container/engine_stats.h"
 #include "base/clock.h"
 #include "net/policy/filter.h"
 #include "net/policy/source_guard.h"

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_stats.h"
+#include "agent/engine/container/engine_stats.h"
 #include "agent/engine/engine_usage.h"
 
 /* `data_root` is a descriptor on the data root's file system. */

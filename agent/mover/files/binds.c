@@ -10,7 +10,7 @@
 #include "base/path/path_pattern.h"
 #include "base/str.h"
 #include "model/service/mount.h"
-#include "model/value/host_path.h"
+#include "model/value/backup/host_path.h"
 
 static int source_stat(char *const *args, struct err *e)
 {

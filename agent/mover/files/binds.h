@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 
 /*
  * Returns an error if a source that the task needs is missing or does not respond, unless the order

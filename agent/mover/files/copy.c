@@ -16,8 +16,8 @@
 #include "base/limits/snapshot.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_kept.h"
 
 #define STAMP ".stamp"     /* in a version */
 #define COPY_STALE "stale" /* a version whose volumes are being set aside */

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/idle_snapshots.h"
 
 #define COPY_CURRENT "current"     /* the complete version, if there is one */

@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <mntent.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_local.h"
 #include "base/crypt/crypto.h"

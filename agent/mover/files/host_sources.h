@@ -1,5 +1,5 @@
 /*
- * Finding an order's host paths (model/value/host_path.h) on this node.
+ * Finding an order's host paths (model/value/backup/host_path.h) on this node.
  *
  * A path's *real path* is the one without symbolic links. Backups and restores *spare* the data
  * root, the repository, system paths, and what is mounted below a host path: they neither save nor
@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 
 #include "agent/engine/engine_impl.h"
-#include "model/value/host_path.h"
-#include "model/wire/volume_order.h"
+#include "model/value/backup/host_path.h"
+#include "model/wire/volumes/volume_order.h"
 
 /* The names of the directories in which a restore prepares a host path, and keeps the old files. */
 #define STAGE_PREFIX ".shoal-restore-"

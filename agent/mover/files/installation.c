@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/mover/files/changes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/path_restore.h"
@@ -20,7 +20,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define JOURNAL "journal" /* beside the versions, where no other node can write */
 

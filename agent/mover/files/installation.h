@@ -8,7 +8,7 @@
 #pragma once
 
 #include "agent/engine/engine_impl.h"
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 
 /* The volumes may have changed. Nothing may use them until another call has a different result. */
 #define INSTALLATION_UNFINISHED (-EINPROGRESS)

@@ -5,15 +5,15 @@
 
 #include <stdio.h>
 
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/mirror.h"
 #include "agent/volume/volume_local.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/str.h"
-#include "model/swarm/grant.h"
-#include "model/value/volume_kept.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/volumes/volume_kept.h"
 
 int kept_sources(const struct volume_order *o, struct strmap *ret, struct err *e)
 {

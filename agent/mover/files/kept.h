@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/cancel.h"
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 
 /* Fills the empty `ret` with the sources and their owners, in the order of `o->volumes`. */
 int kept_sources(const struct volume_order *o, struct strmap *ret, struct err *e);

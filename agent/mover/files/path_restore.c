@@ -21,7 +21,7 @@
 #include "base/limits/snapshot.h"
 #include "base/limits/swarm/stream.h"
 #include "base/str.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 #define RECORD "paths"    /* in the copy */
 #define EMPTIED "emptied" /* in the copy, once all old files have left their paths */

@@ -19,7 +19,7 @@
 #include "base/log.h"
 #include "model/host/endpoint_mac.h"
 #include "model/host/proxy.h"
-#include "model/value/endpoint_options.h"
+#include "model/value/network/endpoint_options.h"
 #include "model/wire/session.h"
 
 static struct endpoint_settings *network_put(struct container *c,

@@ -19,7 +19,7 @@
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/network.h"
 #include "base/log.h"
-#include "model/value/endpoint_options.h"
+#include "model/value/network/endpoint_options.h"
 #include "net/bridge/borrow.h"
 #include "net/firewall/nft.h"
 #include "net/firewall/proxy.h"

@@ -14,7 +14,7 @@
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
-#include "agent/network/overlay/mesh_tasks.h"
+#include "agent/network/overlay/balance/mesh_tasks.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/log.h"

@@ -1,9 +1,10 @@
 /*
- * The addresses from which tasks connect to the node's proxy. See agent/engine/engine_peers.h.
+ * The addresses from which tasks connect to the node's proxy. See
+ * agent/engine/network/engine_peers.h.
  */
 #include <string.h>
 
-#include "agent/engine/engine_peers.h"
+#include "agent/engine/network/engine_peers.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/state/hostnet.h"
 #include "base/str.h"

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "agent/network/endpoint/container.h"
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/state/endpoint_subnets.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/implicit_relay.h"

@@ -1,15 +1,15 @@
 /*
  * Overlay registrations for standalone containers.
  *
- * See network_registrations.h and agent/engine/engine_registration.h.
+ * See network_registrations.h and agent/engine/network/engine_registration.h.
  */
 #include "agent/network/endpoint/network_registrations.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_encryption.h"
-#include "agent/engine/engine_registration.h"
+#include "agent/engine/network/engine_encryption.h"
+#include "agent/engine/network/engine_registration.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"

@@ -19,8 +19,8 @@
 #include "agent/network/state/sandbox.h"
 #include "base/log.h"
 #include "model/host/endpoint_mac.h"
-#include "model/swarm/grant.h"
-#include "model/value/endpoint_options.h"
+#include "model/swarm/access/grant.h"
+#include "model/value/network/endpoint_options.h"
 #include "model/value/sysctls.h"
 #include "model/wire/session.h"
 

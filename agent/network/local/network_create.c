@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
 #include "agent/network/state/flow_cleanup.h"

@@ -6,7 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/network/local/local.h"
 #include "agent/network/local/network_defaults.h"
 #include "agent/network/state/hostnet.h"

@@ -9,7 +9,7 @@
 
 #include <unistd.h>
 
-#include "agent/engine/engine_encryption.h"
+#include "agent/engine/network/engine_encryption.h"
 #include "agent/network/overlay/keyring.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"

@@ -3,7 +3,7 @@
  *
  * The endpoint (see net/overlay/transit.h) exists while the node has an encrypted overlay, or the
  * swarm an encrypted ingress network, or while the swarm tests or uses encryption for all. This
- * header is internal to agent/network; agent/engine/engine_encryption.h is the public one.
+ * header is internal to agent/network; agent/engine/network/engine_encryption.h is the public one.
  */
 #pragma once
 

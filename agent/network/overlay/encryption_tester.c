@@ -17,7 +17,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_encryption.h"
+#include "agent/engine/network/engine_encryption.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/encryption_tester.h"

@@ -1,7 +1,8 @@
 /*
  * Tests the encrypted tunnels to all other nodes, before a swarm turns encryption on.
  *
- * This header is internal to agent/network; agent/engine/engine_encryption.h is the public one.
+ * This header is internal to agent/network; agent/engine/network/engine_encryption.h is the public
+ * one.
  */
 #pragma once
 

@@ -1,18 +1,18 @@
 /*
  * Takes the managers' assignments of overlays to this node, and their tables. See
- * agent/engine/engine_overlay.h.
+ * agent/engine/network/engine_overlay.h.
  */
 #include "agent/network/overlay/overlay.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_nat.h"
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_nat.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "agent/network/local/local.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/encryption.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_store.h"

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "agent/network/local/local.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"

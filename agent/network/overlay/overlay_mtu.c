@@ -3,7 +3,7 @@
  */
 #include "agent/network/overlay/overlay_mtu.h"
 
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "base/limits/network/tunnel.h"
 #include "model/wire/session.h"

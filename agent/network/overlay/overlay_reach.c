@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"

@@ -7,7 +7,7 @@
  * deferred, together with the changes that follow it, until they have caught up. Versions really
  * do go back when a swarm is restored from a backup, so updates are deferred for DEFER_MS at most.
  */
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "model/wire/session.h"

@@ -15,8 +15,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "agent/engine/engine_overlay.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/engine/network/engine_overlay.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
 #include "base/file.h"

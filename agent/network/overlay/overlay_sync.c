@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/policy.h"
 #include "agent/network/overlay/tunnel_filter.h"

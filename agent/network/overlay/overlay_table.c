@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_connect.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/engine/network/engine_connect.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/policy.h"
 #include "agent/network/overlay/proxy_paths.h"

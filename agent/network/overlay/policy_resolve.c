@@ -3,7 +3,7 @@
  */
 #include "agent/network/overlay/policy_resolve.h"
 
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/hostnet.h"
 #include "model/host/proxy.h"

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agent/engine/engine_backends.h"
-#include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh_tasks.h"
+#include "agent/engine/network/engine_backends.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh_tasks.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "base/limits/network/balancer.h"

@@ -1,9 +1,9 @@
 /*
  * Notifies the HTTP proxy of changed backends, and delays the confirmation of the routing mesh's
- * table until it has applied them. See agent/engine/engine_backends.h.
+ * table until it has applied them. See agent/engine/network/engine_backends.h.
  */
-#include "agent/engine/engine_backends.h"
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_backends.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/proxy_paths.h"
 

@@ -11,7 +11,7 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/network_op.h"
 #include "base/crypt/crypto.h"

@@ -11,10 +11,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "agent/engine/engine_encryption.h"
+#include "agent/engine/network/engine_encryption.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/encryption_tester.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"
 #include "agent/network/overlay/tunnel_filter.h"

@@ -1,7 +1,8 @@
 /*
  * Moves all overlays of this node to the encrypted transport, and back.
  *
- * This header is internal to agent/network; agent/engine/engine_encryption.h is the public one.
+ * This header is internal to agent/network; agent/engine/network/engine_encryption.h is the public
+ * one.
  */
 #pragma once
 

@@ -18,8 +18,8 @@
 #include <string.h>
 #include <sys/epoll.h>
 
-#include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_usage.h"
+#include "agent/engine/network/engine_encryption.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/tunnel_filter.h"

@@ -13,7 +13,7 @@
 #include "agent/network/state/state.h"
 #include "base/id.h"
 #include "base/strset.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define ADDRESS_SIGN '@'
 

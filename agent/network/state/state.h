@@ -8,11 +8,11 @@
 
 #include <stdatomic.h>
 
-#include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_events.h"
-#include "agent/engine/engine_networks.h"
 #include "agent/engine/engine_parts.h"
-#include "agent/engine/engine_trace.h"
+#include "agent/engine/network/engine_connect.h"
+#include "agent/engine/network/engine_networks.h"
+#include "agent/engine/network/engine_trace.h"
 #include "agent/network/state/drift_log.h"
 #include "agent/network/state/network_names.h"
 #include "agent/network/state/network_options.h"
@@ -264,7 +264,7 @@ struct flow_cleanup {
 	struct timer pause;
 };
 
-/* See agent/engine/engine_peers.h. */
+/* See agent/engine/network/engine_peers.h. */
 struct proxy_peers {
 	void (*changed)(void *arg);
 	void *arg;

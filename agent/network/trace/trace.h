@@ -1,5 +1,5 @@
 /*
- * The internals of `shoal network trace` (see agent/engine/engine_trace.h).
+ * The internals of `shoal network trace` (see agent/engine/network/engine_trace.h).
  *
  * Each route to the target is a "path", and the tasks or containers behind it are its "ends". A
  * path copies what it needs from the tables on the event loop. It then inspects the kernel and
@@ -11,9 +11,9 @@
  */
 #pragma once
 
-#include "agent/engine/engine_trace.h"
+#include "agent/engine/network/engine_trace.h"
 #include "base/job.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
 #include "agent/network/overlay/overlay_table.h"
 #include "base/timer.h"
 #include "net/balance/mesh.h"

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "agent/network/endpoint/network_ports.h"
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/encryption.h"
-#include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/network/balancer.h"

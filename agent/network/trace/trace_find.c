@@ -4,10 +4,10 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "agent/engine/engine_encryption.h"
+#include "agent/engine/network/engine_encryption.h"
 #include "agent/network/endpoint/network_ports.h"
-#include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/implicit_relay.h"

@@ -8,7 +8,7 @@
 
 #include "agent/network/trace/trace.h"
 #include "model/value/labels.h"
-#include "model/wire/frontend.h"
+#include "model/wire/network/frontend.h"
 #include "net/firewall_diagnose.h"
 #include "net/inspect.h"
 #include "net/overlay/tunnel_filter.h"

@@ -6,8 +6,8 @@
  */
 #include <string.h>
 
-#include "agent/network/overlay/balancer.h"
-#include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/balance/balancer.h"
+#include "agent/network/overlay/balance/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/network/balancer.h"

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_backends.h"
+#include "agent/engine/network/engine_backends.h"
 #include "model/proxy/update.h"
 
 #define PROXY_CONFIG_FILE "haproxy.cfg"

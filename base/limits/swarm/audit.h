@@ -1,5 +1,6 @@
 /*
- * Limits of the audit log. Each class of records has a quota of its own; see model/swarm/audit.h.
+ * Limits of the audit log. Each class of records has a quota of its own; see
+ * model/swarm/access/audit.h.
  */
 #pragma once
 

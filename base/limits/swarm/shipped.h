@@ -1,5 +1,5 @@
 /*
- * Limits of the shipped files that a node stores (model/value/shipped.h).
+ * Limits of the shipped files that a node stores (model/value/stack/shipped.h).
  */
 #pragma once
 

@@ -1,5 +1,5 @@
 /*
- * Limits of a node's query for unused volumes (model/wire/volume_query.h).
+ * Limits of a node's query for unused volumes (model/wire/volumes/volume_query.h).
  */
 #pragma once
 

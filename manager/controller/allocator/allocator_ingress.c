@@ -1,5 +1,5 @@
 /*
- * Allocating the ingress network (manager/rules/ingress.h), and the addresses in it.
+ * Allocating the ingress network (manager/rules/network/ingress.h), and the addresses in it.
  *
  * These addresses exist only in the store, for service discovery. No kernel has them, so they can
  * be added, changed and removed while a task runs, and a task never waits for one. Three rules
@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "manager/controller/allocator/allocator.h"
-#include "manager/rules/ingress.h"
+#include "manager/rules/network/ingress.h"
 
 /* The name in a swarm that already has an ordinary network called INGRESS_NAME. */
 #define INGRESS_OTHER_NAME "shoal_ingress"

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "manager/controller/allocator/allocator.h"
-#include "manager/rules/network_demand.h"
+#include "manager/rules/network/network_demand.h"
 #include "model/allocation/default_pools.h"
 
 #define SUBNET_GROWN_LEN 16 /* of the largest subnet that a stack gets without asking */

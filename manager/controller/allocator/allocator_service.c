@@ -8,7 +8,7 @@
 
 #include "manager/controller/allocator/allocator.h"
 #include "model/allocation/port_index.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 static uint32_t port_key(enum port_protocol protocol, uint32_t port)
 {

@@ -1,8 +1,9 @@
 /*
  * The job that checks the repository on a schedule, so that damage is found before a restore.
  *
- * manager/rules/repository_check.h has the schedule, and api/backup/check_run.h the commands.
- * restic's check uses the nodes' key and reads no other, so a probe of the keys follows it.
+ * manager/rules/backup/repository_check.h has the schedule, and api/backup/check_run.h the
+ * commands. restic's check uses the nodes' key and reads no other, so a probe of the keys follows
+ * it.
  */
 #include "api/backup/check_run.h"
 #include "base/clock.h"
@@ -10,7 +11,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/timers.h"
-#include "manager/rules/repository_check.h"
+#include "manager/rules/backup/repository_check.h"
 #include "node/leader/backup/job.h"
 #include "node/leader/backup/key_check.h"
 

@@ -1,12 +1,12 @@
 /*
  * The job that saves one image that came from no registry, so that a rebuilt swarm can run it.
  *
- * manager/rules/image_backups.h says which image is next.
+ * manager/rules/backup/image_backups.h says which image is next.
  */
-#include "agent/engine/engine_restic_image.h"
+#include "agent/engine/backup/engine_restic_image.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "manager/rules/image_backups.h"
+#include "manager/rules/backup/image_backups.h"
 #include "node/leader/backup/job.h"
 
 struct image_job {

@@ -6,7 +6,7 @@
 #include "agent/engine/engine.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
 
 /* ---- The life cycle ---- */
 

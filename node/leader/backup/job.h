@@ -10,8 +10,8 @@
  */
 #pragma once
 
-#include "agent/engine/engine_restic.h"
-#include "model/swarm/restic_snapshot.h"
+#include "agent/engine/backup/engine_restic.h"
+#include "model/swarm/backup/restic_snapshot.h"
 #include "node/leader/duty.h"
 
 struct backup_job;

@@ -3,11 +3,11 @@
  */
 #include "node/leader/backup/key_check.h"
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "manager/rules/repository_keys.h"
-#include "model/swarm/restic_snapshot.h"
+#include "manager/rules/backup/repository_keys.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 typedef void check_step(struct key_check *k, const struct buf *output);
 

@@ -3,11 +3,11 @@
  *
  * The nodes use a derived key, so backups keep working after the user's key is lost, and nobody
  * would notice until a rebuild fails. A check therefore reads both keys, and reports a missing or
- * damaged one as a *fault*. manager/rules/repository_keys.h has the other terms.
+ * damaged one as a *fault*. manager/rules/backup/repository_keys.h has the other terms.
  */
 #pragma once
 
-#include "model/swarm/repository.h"
+#include "model/swarm/backup/repository.h"
 
 struct engine;
 struct key_check;

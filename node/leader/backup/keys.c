@@ -5,8 +5,8 @@
  */
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
-#include "manager/rules/maintenance.h"
-#include "manager/rules/repository_keys.h"
+#include "manager/rules/backup/maintenance.h"
+#include "manager/rules/backup/repository_keys.h"
 #include "node/leader/backup/job.h"
 #include "node/leader/backup/key_check.h"
 

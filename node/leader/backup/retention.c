@@ -1,14 +1,14 @@
 /*
  * The job that removes the snapshots that no retention keeps, and frees their space once a day.
  *
- * It lists the snapshots, chooses among them with manager/rules/forget_plan.h, and forgets those by
- * their IDs. It removes nothing unless the listing is complete, because a snapshot that restic
- * could not read may be the one that would displace the others, or the only one that needs an
- * image.
+ * It lists the snapshots, chooses among them with manager/rules/backup/forget_plan.h, and forgets
+ * those by their IDs. It removes nothing unless the listing is complete, because a snapshot that
+ * restic could not read may be the one that would displace the others, or the only one that needs
+ * an image.
  */
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
-#include "manager/rules/forget_plan.h"
+#include "manager/rules/backup/forget_plan.h"
 #include "node/leader/backup/job.h"
 
 struct retention_job {

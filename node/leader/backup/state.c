@@ -5,11 +5,11 @@
  * then encodes and saves the state. A state is useless without the key that opens the repository,
  * so a check of the keys runs meanwhile, and both results are recorded together.
  */
-#include "api/cluster/backup.h"
+#include "api/cluster/recovery/backup.h"
 #include "base/limits/swarm/raft.h"
 #include "base/str.h"
-#include "manager/rules/image_backups.h"
-#include "manager/rules/maintenance.h"
+#include "manager/rules/backup/image_backups.h"
+#include "manager/rules/backup/maintenance.h"
 #include "node/leader/backup/job.h"
 #include "node/leader/backup/key_check.h"
 

@@ -9,7 +9,7 @@
 #include "base/limits/swarm/repository.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "manager/rules/maintenance.h"
+#include "manager/rules/backup/maintenance.h"
 #include "node/leader/backup/job.h"
 
 #define SETTLE_MS 250 /* from a change of the store until the poll */

@@ -30,7 +30,7 @@
 #define SHIM_GRACE_S 10          /* Docker's default stop timeout */
 #define SHIM_GRACE_MAX_S 1000000 /* seconds; effectively forever */
 
-/* A forwarding log driver. The engine sets every number; see model/value/log_options.h. */
+/* A forwarding log driver. The engine sets every number; see model/value/logs/log_options.h. */
 struct shim_forward_config {
 	char *driver; /* NULL: messages are not forwarded */
 

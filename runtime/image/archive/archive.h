@@ -12,7 +12,7 @@
 
 #include "base/err.h"
 #include "base/table/table.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 struct archive_member {
 	char *name; /* without a leading "./" or "/" */

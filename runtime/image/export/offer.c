@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/format/image_json.h"
 #include "runtime/image/format/oci_document.h"

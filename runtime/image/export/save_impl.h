@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/format/oci_document.h"
 #include "runtime/image/export/save.h"

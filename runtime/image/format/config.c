@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/image.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 #include "runtime/image/format/image_json.h"
 #include "runtime/image/format/platform.h"
 

@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #include "base/mem.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 struct digest;
 

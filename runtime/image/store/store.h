@@ -28,7 +28,7 @@
 #include <stdint.h>
 
 #include "base/table/table.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 #include "runtime/image/format/config.h"
 #include "runtime/image/layer/source.h"
 

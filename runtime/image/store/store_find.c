@@ -8,7 +8,7 @@
 #include "base/hex.h"
 #include "base/limits/ids.h"
 #include "base/log.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/image/store/store_count.h"
 #include "runtime/image/store/store_impl.h"
 

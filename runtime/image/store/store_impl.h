@@ -10,7 +10,7 @@
 
 #include "base/db/db.h"
 #include "base/mem.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 #include "runtime/image/store/ingest.h"
 #include "runtime/image/store/store.h"
 

@@ -13,7 +13,7 @@
 #include "base/limits/ship.h"
 #include "base/limits/swarm/shipped.h"
 #include "base/tar/tar_detect.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/store_impl.h"
 

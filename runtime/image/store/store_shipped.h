@@ -1,5 +1,5 @@
 /*
- * The images of shipped files (model/value/shipped.h).
+ * The images of shipped files (model/value/stack/shipped.h).
  *
  * The store recognises one by its configuration, however it arrives. Unless a user gives it a name,
  * it is not listed, and only its source finds it, never its ID. image_get() does not accept a

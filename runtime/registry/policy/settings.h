@@ -7,8 +7,8 @@
 #pragma once
 
 #include "base/table/table.h"
-#include "model/value/image_ref.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/image_ref.h"
+#include "model/value/image/registry_host.h"
 
 struct registry_proxies {
 	char *http;

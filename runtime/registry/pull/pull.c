@@ -5,7 +5,7 @@
  */
 #include <ctype.h>
 
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/registry/pull/pull_impl.h"
 #include "runtime/registry/pull/tags.h"
 

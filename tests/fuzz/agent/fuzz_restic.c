@@ -3,18 +3,18 @@
  *
  * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
- * Covers: model/swarm/restic_snapshot.c agent/restic/access.c
- * Covers: agent/restic/report.c model/swarm/restic_findings.c
+ * Covers: model/swarm/backup/restic_snapshot.c agent/restic/access.c
+ * Covers: agent/restic/report.c model/swarm/backup/restic_findings.c
  * Covers: agent/restic/url.c
  */
 #include <assert.h>
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "agent/restic/access.h"
 #include "agent/restic/report.h"
 #include "base/str.h"
-#include "model/swarm/restic_findings.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_findings.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,14 +7,15 @@
  *
  * Input: Labels, mounts, log options and other fields of services and containers
  * Runs in: `shoald`, as root
- * Covers: model/value/labels.c model/value/log_options.c model/value/endpoint_options.c
+ * Covers: model/value/labels.c model/value/logs/log_options.c
+ * Covers: model/value/network/endpoint_options.c
  * Covers: model/value/seccomp_profile.c model/value/autoscale.c:*_read model/host/task_rights.c
  * Covers: model/service/affinity.c:*_read model/service/depends.c model/service/mount.c:*_check
  * Covers: model/service/secret_env.c:*_read,*_add model/service/schedule.c:*_read,*_parse
- * Covers: manager/rules/service_check.c manager/rules/container_spec_check.c
+ * Covers: manager/rules/service/service_check.c manager/rules/service/container_spec_check.c
  * Covers: agent/container/spec/container_check.c agent/container/spec/container_mounts.c
  * Covers: agent/container/spec/log_attributes.c agent/container/spec/log_tag.c
- * Covers: model/swarm/deployment.c:*_parse model/wire/publish_on.c:on_read
+ * Covers: model/swarm/update/deployment.c:*_parse model/wire/network/publish_on.c:on_read
  * Covers: agent/container/spec/container_devices.c:container_device_rule
  * Dictionary: model/value/labels.def model/swarm/service.c model/swarm/service_container.c
  * Dictionary: model/host/container.c model/host/health.c
@@ -28,7 +29,7 @@
 #include "base/text/utf8.h"
 #include "fuzz/input.h"
 #include "manager/access/policy.h"
-#include "manager/rules/service_check.h"
+#include "manager/rules/service/service_check.h"
 #include "model/audit/changes.h"
 #include "model/host/task_rights.h"
 #include "model/service/affinity.h"

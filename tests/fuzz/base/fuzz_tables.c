@@ -21,7 +21,7 @@
 #include "model/swarm/service.h"
 #include "model/wire/join.h"
 #include "model/wire/session.h"
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 
 #define VALUES_MAX 500
 

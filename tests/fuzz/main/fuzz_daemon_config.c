@@ -6,17 +6,18 @@
  *
  * Input: The daemon's flags and daemon.json
  * Runs in: `shoald`, as root
- * Covers: main/daemon_options.c main/daemon_docker.c main/daemon_defaults.c main/daemon_disk.c
+ * Covers: main/daemon/daemon_options.c main/daemon/daemon_docker.c main/daemon/daemon_defaults.c
+ * Covers: main/daemon/daemon_disk.c
  * Covers: agent/network/network_config.c agent/audit/forwarder.c:*_read,*_parse
  * Covers: agent/network/local/network_defaults.c:network_config_options,network_config_pool
- * Dictionary: main/daemon_flags.c
+ * Dictionary: main/daemon/daemon_flags.c
  */
 #include <getopt.h>
 
 #include "base/log.h"
 #include "fuzz/input.h"
-#include "main/daemon_defaults.h"
-#include "main/daemon_options.h"
+#include "main/daemon/daemon_defaults.h"
+#include "main/daemon/daemon_options.h"
 
 static struct fuzz_input content;
 

@@ -8,12 +8,12 @@
  * Runs in: `shoald`, as root; `shoal`
  * Covers: manager/store/changes.c:*decode*,*_read,changes_hold_secrets
  * Covers: manager/store/store_snapshot.c:*load* model/swarm/object.c:object_decode
- * Covers: model/wire/backup.c base/table/table_secret.c
+ * Covers: model/wire/backup/backup.c base/table/table_secret.c
  */
 #include "base/table/table_impl.h"
 #include "fuzz/input.h"
 #include "manager/store/store_impl.h"
-#include "model/wire/backup.h"
+#include "model/wire/backup/backup.h"
 
 #define SEPARATOR "\n--\n"
 #define STEP 7 /* bytes per call, so that records span calls */

@@ -4,14 +4,14 @@
  * Input: API tokens, and JSON before its size is known to be acceptable
  * Runs in: `shoald`, as root
  * Covers: base/table/json_cost.c
- * Covers: model/swarm/access.c:secret_offset,access_token_parse,access_token_redact
+ * Covers: model/swarm/access/access.c:secret_offset,access_token_parse,access_token_redact
  */
 #include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/table/json_cost.h"
-#include "model/swarm/access.h"
+#include "model/swarm/access/access.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

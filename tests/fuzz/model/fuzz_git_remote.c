@@ -4,12 +4,12 @@
  *
  * Input: The URL, branch and credential of a followed repository
  * Runs in: `shoald`, as root
- * Covers: model/value/git_remote.c
- * Covers: model/swarm/follow_settings.c:follow_variable_set,follow_login_set,name_set
+ * Covers: model/value/follow/git_remote.c
+ * Covers: model/swarm/follow/follow_settings.c:follow_variable_set,follow_login_set,name_set
  */
 #include "fuzz/input.h"
-#include "model/swarm/follow_settings.h"
-#include "model/value/git_remote.h"
+#include "model/swarm/follow/follow_settings.h"
+#include "model/value/follow/git_remote.h"
 
 static void settings_read(const char *name, struct bytes secret)
 {

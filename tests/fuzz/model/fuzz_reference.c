@@ -5,14 +5,14 @@
  *
  * Input: Image references
  * Runs in: `shoald`, as root
- * Covers: model/value/image_ref.c
+ * Covers: model/value/image/image_ref.c
  */
 #include <assert.h>
 #include <stdint.h>
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,13 +3,13 @@
  *
  * Input: A backup repository's key files, as restic prints them
  * Runs in: `shoald`, as root
- * Covers: model/swarm/restic_key.c
+ * Covers: model/swarm/backup/restic_key.c
  */
 #include <assert.h>
 
 #include "base/str.h"
-#include "model/swarm/restic_key.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_key.h"
+#include "model/swarm/backup/restic_snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,13 +3,13 @@
  *
  * Input: The password file of a backup repository
  * Runs in: `shoald`, as root
- * Covers: model/value/restic_password.c
+ * Covers: model/value/backup/restic_password.c
  */
 #include <assert.h>
 #include <ctype.h>
 
 #include "base/crypt/secret_memory.h"
-#include "model/value/restic_password.h"
+#include "model/value/backup/restic_password.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,9 +6,9 @@
  * Input: The labels and password files of HTTP routes
  * Runs in: `shoald`, as root
  * Covers: model/proxy/route.c:is_*_name,*_parse,*_read,route_add,*_is_valid
- * Covers: model/proxy/route.c:users_are_canonical model/proxy/users.c model/value/http_name.c
+ * Covers: model/proxy/route.c:users_are_canonical model/proxy/users.c model/value/proxy/http_name.c
  * Covers: model/proxy/options.c
- * Covers: model/value/route_label.c model/value/route_target.c:route_targets_read
+ * Covers: model/value/proxy/route_label.c model/value/proxy/route_target.c:route_targets_read
  */
 #include <assert.h>
 #include <string.h>

@@ -3,14 +3,14 @@
  *
  * Input: The sources of shipped files in mounts, and their images' configurations
  * Runs in: `shoald`, as root
- * Covers: model/value/shipped.c
+ * Covers: model/value/stack/shipped.c
  */
 #include <assert.h>
 #include <stdint.h>
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

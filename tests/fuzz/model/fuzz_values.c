@@ -12,16 +12,17 @@
  * Covers: base/text/base64.c:base64_decode*,base64_digit
  * Covers: base/text/encoding.c base/text/lines.c base/text/pattern.c base/text/utf8.c
  * Covers: model/value/token.c:*_parse,*_format,*_decode model/value/generic.c:*_parse
- * Covers: model/value/external_ca.c model/swarm/grant.c model/netpolicy/netpolicy.c:*_parse
- * Covers: model/host/userns.c:*_parse model/wire/trace.c:*_parse model/wire/publish_on.c:*_parse
+ * Covers: model/value/external_ca.c model/swarm/access/grant.c model/netpolicy/netpolicy.c:*_parse
+ * Covers: model/host/userns.c:*_parse model/wire/network/trace.c:*_parse
+ * Covers: model/wire/network/publish_on.c:*_parse
  * Covers: model/swarm/node.c:*_parse model/swarm/task.c:*_parse model/swarm/service.c:*_parse
  * Covers: scheduler/constraint.c builder/source/git_url.c builder/common/url.c
  * Covers: base/url.c:url_split,url_skip_scheme,url_hide_login
  * Covers: builder/files/chmod.c builder/cache/filter.c runtime/registry/policy/proxy.c
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c
- * Covers: model/swarm/task_defaults.c model/value/backup_labels.c:retention_*
- * Covers: model/swarm/proxy_front.c:*_parse model/value/lifetime.c model/service/tmpfs.c
+ * Covers: model/swarm/task_defaults.c model/value/backup/backup_labels.c:retention_*
+ * Covers: model/swarm/proxy/proxy_front.c:*_parse model/value/lifetime.c model/service/tmpfs.c
  * Options: -max_len=1024
  */
 #include <sys/stat.h>
@@ -49,16 +50,16 @@
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/mount.h"
 #include "model/service/tmpfs.h"
-#include "model/swarm/proxy_front.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/proxy/proxy_front.h"
+#include "model/swarm/access/grant.h"
 #include "model/swarm/task_defaults.h"
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/external_ca.h"
 #include "model/value/lifetime.h"
 #include "model/value/token.h"
-#include "model/wire/frontend.h"
-#include "model/wire/publish_on.h"
-#include "model/wire/trace.h"
+#include "model/wire/network/frontend.h"
+#include "model/wire/network/publish_on.h"
+#include "model/wire/network/trace.h"
 #include "runtime/registry/policy/proxy.h"
 #include "scheduler/constraint.h"
 

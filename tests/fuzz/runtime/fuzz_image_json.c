@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdint.h>
 
-#include "model/value/image_ref.h"
+#include "model/value/image/image_ref.h"
 #include "runtime/image/format/config.h"
 #include "runtime/image/format/image_json.h"
 #include "runtime/image/format/oci_document.h"

@@ -6,7 +6,7 @@
 #include <fnmatch.h>
 
 #include "fuzz/stateful/stateful.h"
-#include "manager/control/control_audit.h"
+#include "manager/control/access/control_audit.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 

@@ -1,5 +1,5 @@
 /*
- * The daemon under test, assembled as in main/daemon.c, and the simulation around it.
+ * The daemon under test, assembled as in main/daemon/daemon.c, and the simulation around it.
  *
  * Unlike shoal-sim-daemon, it shuts down in order, so that LeakSanitizer can check each input.
  */
@@ -8,12 +8,12 @@
 #include "api/access/auth.h"
 #include "api/audit/audit.h"
 #include "api/cluster/impact.h"
-#include "api/cluster/proxy.h"
+#include "api/cluster/proxy/proxy.h"
 #include "api/engine_api.h"
 #include "api/events/swarm_events.h"
 #include "api/host/transfers.h"
 #include "api/cluster/quotas.h"
-#include "api/cluster/slots.h"
+#include "api/cluster/volumes/slots.h"
 #include "api/stack/follow.h"
 #include "api/stack/stacks.h"
 #include "base/file.h"

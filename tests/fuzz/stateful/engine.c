@@ -5,9 +5,9 @@
 #include <utlist.h>
 
 #include "agent/engine/engine_git.h"
-#include "agent/engine/engine_networks.h"
 #include "agent/engine/engine_query.h"
 #include "agent/engine/engine_work.h"
+#include "agent/engine/network/engine_networks.h"
 #include "fuzz/stateful/stateful.h"
 
 /* The simulation defines this function too. */

@@ -4,7 +4,7 @@
  * Input: Sequences of a node's messages to a manager
  * Runs in: `shoald`, as root
  * Covers: manager/session/ manager/join/ manager/data/ manager/share/ manager/netmap/
- * Covers: manager/control/control_agent.c manager/control/control_registration.c
+ * Covers: manager/control/control_agent.c manager/control/network/control_registration.c
  * Options: -max_len=16384 -entropic=0
  * Goal: 60
  */

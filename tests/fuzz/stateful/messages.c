@@ -8,8 +8,8 @@
 #include "model/wire/call.h"
 #include "model/wire/join.h"
 #include "model/wire/usage.h"
-#include "model/wire/volume_order.h"
-#include "model/wire/volume_query.h"
+#include "model/wire/volumes/volume_order.h"
+#include "model/wire/volumes/volume_query.h"
 
 #define UNKNOWN_FIELD 999
 

@@ -7,10 +7,10 @@
 
 #include "api/routes.h"
 #include "fuzz/stateful/stateful.h"
-#include "model/swarm/stack_record.h"
+#include "model/swarm/stack/stack_record.h"
 #include "model/value/one_off.h"
 #include "model/wire/grants.h"
-#include "model/wire/plan.h"
+#include "model/wire/stack/plan.h"
 
 #define MUTATIONS_MAX 10
 #define GROWTH_MAX 32 /* bytes that libFuzzer may add to a text */

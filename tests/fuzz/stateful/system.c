@@ -11,7 +11,7 @@
 #include "base/spawn.h"
 #include "model/compose/reading.h"
 #include "fuzz/stateful/stateful.h"
-#include "node/external_ca.h"
+#include "node/swarm/external_ca.h"
 #include "sim/daemon/flaws.h"
 #include "sim/daemon/story.h"
 

@@ -4,7 +4,7 @@
  * A stream carries, in order, all that one process writes after the client has got the status. It
  * ends once the exit code is available.
  */
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "base/mem.h"
 #include "sim/container/rig.h"
 

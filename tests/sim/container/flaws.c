@@ -3,7 +3,7 @@
  * describes them. host.c has FLAW_PORTS_LATE.
  */
 #include "agent/container/exec/exec_live.h"
-#include "agent/engine/shim_link.h"
+#include "agent/engine/container/shim_link.h"
 #include "sim/container/rig.h"
 #include "unit/wrap.h"
 

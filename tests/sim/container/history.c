@@ -225,7 +225,7 @@ static void run_for(uint64_t us)
 	rig.sim.now = MAX_OF(rig.sim.now, history.started_us);
 }
 
-/* As in main/daemon.c, streams are cut at once, and other requests after a grace period. */
+/* As in main/daemon/daemon.c, streams are cut at once, and other requests after a grace period. */
 static void daemon_stop(void)
 {
 	uint64_t end = rig.sim.now + PATIENCE_US;

@@ -14,7 +14,7 @@
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/engine_probe.h"
-#include "agent/engine/overlay_holds.h"
+#include "agent/engine/network/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"

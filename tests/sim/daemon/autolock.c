@@ -14,7 +14,7 @@
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 #define SETTINGS 64

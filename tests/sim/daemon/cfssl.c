@@ -1,5 +1,5 @@
 /*
- * External CAs, replacing node/external_ca.c.
+ * External CAs, replacing node/swarm/external_ca.c.
  *
  * Each CA has one root and is served at CFSSL_URLS URLs, which fail independently. As the manual
  * recommends, it signs only for clients that have a valid manager certificate.
@@ -13,8 +13,8 @@
 #include "base/limits/crypt.h"
 #include "base/limits/swarm/ca.h"
 #include "base/mem.h"
-#include "node/external_ca.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/external_ca.h"
+#include "node/swarm/swarm_impl.h"
 
 #define CAS 64
 #define TIMEOUT_US (LIMIT_EXTERNAL_CA_MS * SIM_MS)

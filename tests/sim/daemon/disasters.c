@@ -8,8 +8,8 @@
 
 #include "base/mem.h"
 #include "model/swarm/trust.h"
-#include "node/swarm_generation.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/recovery/swarm_generation.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 #define REQUEST_MS 10000

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "model/swarm/trust.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/cfssl.h"
 #include "sim/daemon/story.h"
 

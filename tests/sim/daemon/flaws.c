@@ -15,12 +15,12 @@
 #include "manager/ca/rotate.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/revive.h"
-#include "manager/session/dispatcher_impl.h"
+#include "manager/session/dispatcher/dispatcher_impl.h"
 #include "manager/liveness/stall.h"
-#include "node/swarm_clone.h"
-#include "node/swarm_found.h"
-#include "node/swarm_generation.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/recovery/swarm_clone.h"
+#include "node/swarm/recovery/swarm_found.h"
+#include "node/swarm/recovery/swarm_generation.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 enum flaw flaw;

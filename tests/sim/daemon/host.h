@@ -13,9 +13,9 @@
 #include <setjmp.h>
 #include <uv.h>
 
-#include "agent/engine/engine_share.h"
+#include "agent/engine/image/engine_share.h"
 #include "model/swarm/task.h"
-#include "node/swarm.h"
+#include "node/swarm/swarm.h"
 #include "sim/daemon/wire.h"
 #include "sim/sim_node.h"
 

@@ -9,8 +9,8 @@
 
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_query.h"
-#include "agent/engine/engine_images.h"
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/image/engine_pull.h"
 #include "agent/engine/engine_shipped.h"
 #include "agent/engine/engine_usage.h"
 #include "base/mem.h"

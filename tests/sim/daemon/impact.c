@@ -13,7 +13,7 @@
 #include "base/limits/swarm/impact.h"
 #include "base/str.h"
 #include "manager/controller/controller_impl.h"
-#include "manager/controller/holds.h"
+#include "manager/controller/placement/holds.h"
 #include "manager/impact/impact.h"
 #include "manager/impact/prediction_impl.h"
 #include "manager/liveness/liveness.h"

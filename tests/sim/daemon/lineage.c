@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 #define LINEAGES 32

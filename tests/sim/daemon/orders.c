@@ -11,8 +11,8 @@
 
 #include "base/mem.h"
 #include "manager/store/changes.h"
-#include "node/swarm_generation.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/recovery/swarm_generation.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 static struct order {

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 #include "manager/store/store.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/swarm_impl.h"
 #include "sim/daemon/story.h"
 
 struct story *story;

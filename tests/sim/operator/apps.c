@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/follow.h"

@@ -7,9 +7,9 @@
  */
 #pragma once
 
-#include "agent/engine/engine_restic.h"
-#include "model/swarm/restic_snapshot.h"
-#include "model/swarm/verification.h"
+#include "agent/engine/backup/engine_restic.h"
+#include "model/swarm/backup/restic_snapshot.h"
+#include "model/swarm/backup/verification.h"
 #include "sim/operator/daemon.h"
 
 struct container;

@@ -6,8 +6,8 @@
 
 #include "agent/volume/volume_local.h"
 #include "base/str.h"
-#include "manager/rules/image_backups.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/backup/image_backups.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/life.h"
 

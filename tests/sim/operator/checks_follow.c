@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "manager/problems/scan.h"
-#include "model/swarm/deployment.h"
-#include "model/swarm/stack_follow.h"
-#include "model/swarm/stack_record.h"
-#include "model/swarm/version.h"
+#include "model/swarm/follow/stack_follow.h"
+#include "model/swarm/stack/stack_record.h"
+#include "model/swarm/update/deployment.h"
+#include "model/swarm/update/version.h"
 #include "model/value/labels.h"
 #include "sim/operator/follow.h"
 

@@ -8,9 +8,9 @@
 
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "manager/rules/image_backups.h"
-#include "manager/rules/maintenance.h"
-#include "manager/rules/repository_check.h"
+#include "manager/rules/backup/image_backups.h"
+#include "manager/rules/backup/maintenance.h"
+#include "manager/rules/backup/repository_check.h"
 #include "sim/operator/backups.h"
 
 #define NOTICE_US (2 * SECOND)     /* for the leader to act on the operator's request */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/limits/swarm/service.h"
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 #include "model/value/labels.h"
 #include "sim/operator/data.h"
 #include "sim/operator/follow.h"

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "manager/rules/service_spec.h"
-#include "model/swarm/stack_follow.h"
+#include "manager/rules/update/service_spec.h"
+#include "model/swarm/follow/stack_follow.h"
 #include "model/value/one_off.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 #include "sim/operator/flaws.h"
 #include "sim/operator/follow.h"
 

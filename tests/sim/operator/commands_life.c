@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "model/swarm/access.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/access.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
-#include "model/wire/stack_request.h"
+#include "model/wire/stack/stack_request.h"
 #include "sim/operator/life.h"
 
 struct life life;

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "model/wire/volume_order.h"
+#include "model/wire/volumes/volume_order.h"
 #include "sim/operator/history.h"
 
 #define STANDBY_S 10 /* the interval of standby copies */

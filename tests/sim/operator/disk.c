@@ -16,7 +16,7 @@
 #include "agent/volume/volume_local.h"
 #include "base/limits/daemon.h"
 #include "base/str.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 #include "sim/operator/backups.h"
 
 #define DAMAGED UINT_MAX /* as the contents of a file */

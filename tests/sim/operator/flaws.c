@@ -5,15 +5,15 @@
 
 #include <string.h>
 
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/mover/files/marks.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "manager/controller/scheduler_impl.h"
-#include "manager/controller/volumes_impl.h"
+#include "manager/controller/placement/scheduler_impl.h"
+#include "manager/controller/volumes/volumes_impl.h"
 #include "manager/problems/scan.h"
-#include "manager/rules/volume_orders.h"
-#include "model/value/update.h"
+#include "manager/rules/volumes/volume_orders.h"
+#include "model/value/update/update.h"
 #include "unit/wrap.h"
 
 enum flaw flaw;

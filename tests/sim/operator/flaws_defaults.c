@@ -1,7 +1,7 @@
 /*
  * The injected bugs that concern what a service gets without a label.
  */
-#include "manager/rules/slot_protection.h"
+#include "manager/rules/backup/slot_protection.h"
 #include "model/service/service_data.h"
 #include "model/value/labels.h"
 #include "sim/operator/flaws.h"

@@ -1,11 +1,11 @@
 /*
  * The injected bugs of following a tag or a branch, and of the expiry of a stack.
  */
-#include "manager/control/control_follow.h"
-#include "manager/control/control_stack_impl.h"
+#include "manager/control/follow/control_follow.h"
+#include "manager/control/stack/control_stack_impl.h"
 #include "manager/manager_follow.h"
-#include "manager/rules/service_follow.h"
-#include "manager/rules/stack_expiry.h"
+#include "manager/rules/follow/service_follow.h"
+#include "manager/rules/stack/stack_expiry.h"
 #include "model/swarm/service.h"
 #include "sim/operator/flaws.h"
 #include "sim/operator/history.h"

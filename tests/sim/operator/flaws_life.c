@@ -1,12 +1,12 @@
 /*
  * The injected bugs of the histories of ordinary life. Each undoes one safeguard of the product.
  */
-#include "manager/controller/scheduler_impl.h"
-#include "manager/controller/slot_fit.h"
-#include "manager/controller/volumes_impl.h"
-#include "manager/rules/service_good.h"
-#include "manager/rules/service_protection.h"
-#include "manager/rules/service_successor.h"
+#include "manager/controller/placement/scheduler_impl.h"
+#include "manager/controller/volumes/slot_fit.h"
+#include "manager/controller/volumes/volumes_impl.h"
+#include "manager/rules/backup/service_protection.h"
+#include "manager/rules/update/service_good.h"
+#include "manager/rules/update/service_successor.h"
 #include "sim/operator/flaws.h"
 #include "unit/wrap.h"
 

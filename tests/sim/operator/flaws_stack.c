@@ -1,9 +1,9 @@
 /*
  * The injected bugs of a stack's versions.
  */
-#include "manager/control/control_stack_impl.h"
-#include "manager/rules/service_autoscale.h"
-#include "manager/rules/stack_amendment.h"
+#include "manager/control/stack/control_stack_impl.h"
+#include "manager/rules/service/service_autoscale.h"
+#include "manager/rules/stack/stack_amendment.h"
 #include "sim/operator/flaws.h"
 #include "unit/wrap.h"
 

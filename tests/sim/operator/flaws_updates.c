@@ -1,8 +1,8 @@
 /*
  * The injected bugs of late crashes, and of a followed tag's migrations.
  */
-#include "manager/controller/update.h"
-#include "manager/rules/service_migration.h"
+#include "manager/controller/update/update.h"
+#include "manager/rules/follow/service_migration.h"
 #include "sim/operator/flaws.h"
 #include "unit/wrap.h"
 

@@ -7,12 +7,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/engine/engine_mover.h"
+#include "agent/engine/volumes/engine_mover.h"
 #include "agent/mover/files/copy.h"
 #include "manager/rules/secret_use.h"
-#include "manager/rules/service_ports.h"
-#include "manager/rules/service_spec.h"
-#include "manager/rules/service_sticky.h"
+#include "manager/rules/update/service_ports.h"
+#include "manager/rules/update/service_spec.h"
+#include "manager/rules/volumes/service_sticky.h"
 #include "model/value/features.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/flaws.h"
@@ -381,7 +381,7 @@ static void shutdown_on_done(void *arg)
 	h->may_exit = true;
 }
 
-/* Continues as main/daemon_shutdown.c does once the node has withdrawn its tasks. */
+/* Continues as main/daemon/daemon_shutdown.c does once the node has withdrawn its tasks. */
 static void shutdown_on_withdrawn(void *arg)
 {
 	CLEANUP(strmap_done) struct strmap depends = {0};

@@ -17,7 +17,7 @@
 #include "agent/worker/task_image.h"
 #include "base/log.h"
 #include "base/str.h"
-#include "manager/rules/volume_orders.h"
+#include "manager/rules/volumes/volume_orders.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/flaws.h"
 

@@ -6,15 +6,15 @@
  */
 #include <utlist.h>
 
+#include "agent/engine/backup/engine_restic_image.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_restic_image.h"
-#include "api/cluster/backup.h"
+#include "api/cluster/recovery/backup.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 #include "base/timers.h"
-#include "manager/rules/maintenance.h"
-#include "manager/rules/repository_check.h"
-#include "model/swarm/restic_key.h"
+#include "manager/rules/backup/maintenance.h"
+#include "manager/rules/backup/repository_check.h"
+#include "model/swarm/backup/restic_key.h"
 #include "sim/operator/backups.h"
 
 #define EXIT_US (2 * SECOND) /* that a cancelled command may need */

@@ -6,7 +6,7 @@
 #include "agent/restic/cache.h"
 #include "agent/restic/command.h"
 #include "base/str.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
 #include "sim/operator/backups.h"
 
 struct saved_snapshots saved_snapshots;

@@ -2,7 +2,7 @@
  * The registry and the git server, behind the functions that the real pollers call.
  *
  * A digest is the number of its release, and a commit's ID that of its revision. The deployment of
- * a commit sends the request that node/leader/commit.c would send.
+ * a commit sends the request that node/leader/follow/commit.c would send.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -11,8 +11,8 @@
 #include "agent/engine/engine_query.h"
 #include "manager/manager_follow.h"
 #include "manager/member/member.h"
-#include "model/swarm/stack_follow.h"
-#include "node/leader/commit.h"
+#include "model/swarm/follow/stack_follow.h"
+#include "node/leader/follow/commit.h"
 #include "sim/operator/follow.h"
 #include "unit/wrap.h"
 

@@ -7,8 +7,8 @@
 
 #include "base/crypt/seal.h"
 #include "base/str.h"
-#include "manager/rules/slot_volumes.h"
-#include "model/swarm/grant.h"
+#include "manager/rules/volumes/slot_volumes.h"
+#include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/life.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "manager/rules/forget_plan.h"
+#include "manager/rules/backup/forget_plan.h"
 #include "model/value/labels.h"
 #include "sim/operator/backups.h"
 #include "sim/operator/life.h"

@@ -4,7 +4,7 @@
  * The only app is a web server. Its first release may be defective, and the operator mostly
  * deploys, scales and rolls back, so that rollbacks often have no good version or another scale.
  */
-#include "model/swarm/version.h"
+#include "model/swarm/update/version.h"
 #include "sim/operator/life.h"
 
 /* ---- Checks ---- */

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agent/engine/engine_mover.h"
+#include "agent/engine/volumes/engine_mover.h"
 #include "sim/operator/daemon.h"
 
 #define LATENCY_US (5 * SIM_MS)

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "agent/engine/engine_attach.h"
+#include "agent/engine/container/engine_attach.h"
 #include "agent/engine/engine_impl.h"
 #include "base/str.h"
 #include "model/host/health.h"

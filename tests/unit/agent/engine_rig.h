@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_images.h"
+#include "agent/engine/image/engine_images.h"
 #include "unit/test.h"
 
 #include <errno.h>

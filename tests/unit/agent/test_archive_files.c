@@ -11,7 +11,7 @@
 
 #include "agent/container/logs/archive_files.h"
 #include "base/file.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define SERVICE "sssssssssssssssssssssssss"
 #define TASK "ttttttttttttttttttttttttt"

@@ -1,7 +1,7 @@
 /*
  * Tests of the compaction of stopped containers, with a real engine.
  */
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "unit/agent/engine_rig.h"
 
 #include <malloc.h>

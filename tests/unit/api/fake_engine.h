@@ -7,21 +7,21 @@
 #pragma once
 
 #include "agent/engine/engine_events.h"
-#include "agent/engine/engine_firewall.h"
-#include "agent/engine/engine_exec.h"
-#include "agent/engine/engine_logs.h"
-#include "agent/engine/engine_networks.h"
+#include "agent/engine/network/engine_firewall.h"
+#include "agent/engine/container/engine_exec.h"
+#include "agent/engine/logs/engine_logs.h"
+#include "agent/engine/network/engine_networks.h"
 #include "agent/engine/engine_sizes.h"
 #include "agent/engine/engine_usage.h"
-#include "unit/base/http_fixture.h"
+#include "unit/base/http/http_fixture.h"
 
 #include "agent/engine/engine_probe.h"
-#include "agent/engine/engine_devices.h"
+#include "agent/engine/container/engine_devices.h"
 #include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_running.h"
-#include "agent/engine/engine_connect.h"
-#include "agent/engine/engine_copy.h"
-#include "agent/engine/engine_update.h"
+#include "agent/engine/network/engine_connect.h"
+#include "agent/engine/container/engine_copy.h"
+#include "agent/engine/container/engine_update.h"
 #include "api/engine_api.h"
 
 const char *const container_status_names[CONTAINER_DEAD + 1] = {"created",  "running", "restarting",

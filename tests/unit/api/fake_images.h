@@ -3,11 +3,11 @@
  */
 #pragma once
 
-#include "agent/engine/engine_archive.h"
-#include "agent/engine/engine_images.h"
-#include "agent/engine/engine_log_archive.h"
-#include "agent/engine/engine_build.h"
-#include "agent/engine/engine_volumes.h"
+#include "agent/engine/container/engine_archive.h"
+#include "agent/engine/image/engine_images.h"
+#include "agent/engine/logs/engine_log_archive.h"
+#include "agent/engine/image/engine_build.h"
+#include "agent/engine/volumes/engine_volumes.h"
 #include "builder/cache/cache.h"
 #include "unit/api/fake_engine.h"
 

@@ -3,8 +3,8 @@
  */
 #pragma once
 
-#include "agent/engine/engine_pull.h"
-#include "agent/engine/engine_push.h"
+#include "agent/engine/image/engine_pull.h"
+#include "agent/engine/image/engine_push.h"
 #include "unit/api/fake_engine.h"
 
 /* Reports one existing and one downloaded layer. A reference that contains "gone" fails. */

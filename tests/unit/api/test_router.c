@@ -2,7 +2,7 @@
  * Tests of api/router.h on a real server: versions, routes, unimplemented routes, bodies, callers
  * and outcomes.
  */
-#include "unit/base/http_fixture.h"
+#include "unit/base/http/http_fixture.h"
 
 #include "api/error.h"
 #include "api/gate.h"

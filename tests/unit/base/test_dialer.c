@@ -1,7 +1,7 @@
 /*
  * Tests of base/stream/dialer.h: it reconnects with backoff until it is closed.
  */
-#include "unit/base/stream_rig.h"
+#include "unit/base/stream/stream_rig.h"
 
 #include "base/stream/dialer.h"
 

@@ -4,7 +4,7 @@
  * They cover when a service counts as converged, the progress lines, and parsing of mounts,
  * networks, ports and ulimits.
  */
-#include "cli/service/progress.h"
+#include "cli/service/update/progress.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /*
  * Tests of the limits of a running container's execs, processes, interfaces and changed files.
  */
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "agent/engine/engine_sizes.h"
 #include "unit/agent/engine_rig.h"
 #include "unit/limits/rig.h"

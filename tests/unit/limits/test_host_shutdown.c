@@ -1,15 +1,15 @@
 /*
  * How long the daemon's part of a host's shutdown waits for containers and for last copies.
  */
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "unit/limits/rig.h"
 
-#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_running.h"
 #include "agent/engine/engine_shutdown.h"
+#include "agent/engine/volumes/engine_mover.h"
 #include "base/limits/shutdown.h"
 #include "base/limits/swarm/volumes.h"
-#include "main/daemon.h"
+#include "main/daemon/daemon.h"
 
 #define LATE_MS 100 /* two periods of its timer */
 

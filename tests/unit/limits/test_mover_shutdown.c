@@ -5,7 +5,7 @@
 
 #include <utlist.h>
 
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/mover/lease.h"
 #include "agent/mover/mover_impl.h"
 #include "agent/mover/send.h"

@@ -3,9 +3,9 @@
  *
  * One engine runs in a namespace of its own, with a stopped clock.
  */
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "growth/inline_pool.h"
-#include "unit/agent/networks_rig.h"
+#include "unit/agent/network/networks_rig.h"
 #include "unit/limits/rig.h"
 
 #include "agent/network/endpoint/network_files.h"

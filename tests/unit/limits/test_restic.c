@@ -3,7 +3,7 @@
  */
 #include "unit/limits/rig.h"
 
-#include "agent/engine/engine_restic.h"
+#include "agent/engine/backup/engine_restic.h"
 #include "agent/restic/lock.h"
 #include "agent/tool/tool.h"
 #include "base/limits/swarm/tools.h"

@@ -1,13 +1,13 @@
 /*
  * Tests of how long a task waits until the HTTP proxy can reach it, with a stopped clock.
  */
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "growth/inline_pool.h"
-#include "unit/agent/networks_rig.h"
+#include "unit/agent/network/networks_rig.h"
 #include "unit/limits/rig.h"
 
-#include "agent/engine/engine_backends.h"
-#include "agent/network/overlay/target_ports.h"
+#include "agent/engine/network/engine_backends.h"
+#include "agent/network/overlay/balance/target_ports.h"
 #include "agent/proxy/config/config.h"
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"

@@ -9,7 +9,7 @@
 #include "base/limits/ship.h"
 #include "base/limits/swarm/shipped.h"
 #include "base/tar/tar_reader.h"
-#include "model/value/shipped.h"
+#include "model/value/stack/shipped.h"
 #include "runtime/image/store/store_impl.h"
 #include "runtime/image/store/store_shipped.h"
 

@@ -1,20 +1,20 @@
 /*
  * Tests of which shipped files the managers need, copy, save and report as missing.
  */
-#include "unit/manager/control_rig.h"
+#include "unit/manager/control/control_rig.h"
 #include "unit/wrap.h"
 
 #include "agent/engine/engine_disk.h"
-#include "agent/engine/engine_images.h"
+#include "agent/engine/image/engine_images.h"
 #include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/shipped.h"
 #include "manager/member/member.h"
 #include "manager/problems/shipped_problems.h"
-#include "manager/rules/image_backups.h"
+#include "manager/rules/backup/image_backups.h"
 #include "manager/rules/node_level.h"
 #include "manager/session/sharing.h"
 #include "model/service/task_features.h"
-#include "node/shipped_copies.h"
+#include "node/swarm/shipped_copies.h"
 
 #define SOURCE "shipped:a:%064x"
 

@@ -2,7 +2,7 @@
  * Tests of the streams between nodes at their default limits: handshakes, backlog and dead peers.
  */
 #include "growth/inline_pool.h"
-#include "unit/base/stream_rig.h"
+#include "unit/base/stream/stream_rig.h"
 #include "unit/limits/rig.h"
 
 #include <linux/filter.h>

@@ -2,7 +2,7 @@
  * Tests of the limits of a swarm's requests, backups, recoveries and joins.
  */
 #include "unit/limits/rig.h"
-#include "unit/manager/control_rig.h"
+#include "unit/manager/control/control_rig.h"
 
 #include <fcntl.h>
 #include <netdb.h>
@@ -15,12 +15,12 @@
 #include "base/limits/swarm/service.h"
 #include "base/limits/swarm/stream.h"
 #include "model/value/labels.h"
-#include "model/wire/backup.h"
-#include "node/swarm_address.h"
-#include "node/swarm_call.h"
-#include "node/swarm_clone.h"
-#include "node/swarm_found.h"
-#include "node/swarm_impl.h"
+#include "model/wire/backup/backup.h"
+#include "node/swarm/recovery/swarm_call.h"
+#include "node/swarm/recovery/swarm_clone.h"
+#include "node/swarm/recovery/swarm_found.h"
+#include "node/swarm/swarm_address.h"
+#include "node/swarm/swarm_impl.h"
 
 WRAP(freeaddrinfo);
 WRAP(getaddrinfo);

@@ -1,9 +1,9 @@
 /*
- * Freezes and leases (agent/engine/engine_writers.h), with real shims and containers.
+ * Freezes and leases (agent/engine/volumes/engine_writers.h), with real shims and containers.
  *
  * A daemon that hangs is a test that does not run the event loop.
  */
-#include "agent/engine/engine_exec.h"
+#include "agent/engine/container/engine_exec.h"
 #include "unit/agent/engine_rig.h"
 #include "unit/wrap.h"
 
@@ -11,7 +11,7 @@
 #include <signal.h>
 
 #include "agent/container/container_writers.h"
-#include "agent/engine/engine_copy.h"
+#include "agent/engine/container/engine_copy.h"
 #include "base/clock_boot.h"
 #include "base/limits/swarm/volumes.h"
 

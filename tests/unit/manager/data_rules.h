@@ -11,9 +11,9 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "manager/rules/service_spec.h"
+#include "manager/rules/update/service_spec.h"
 #include "model/service/service_data.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/labels.h"
 #include "scheduler/scheduler.h"
 

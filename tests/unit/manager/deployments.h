@@ -7,7 +7,7 @@
 
 #include "manager/control/control.h"
 #include "model/value/labels.h"
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 

@@ -1,7 +1,7 @@
 /*
  * Tests of the autoscaler's replica recommendations and stabilisation windows.
  */
-#include "manager/rules/autoscale.h"
+#include "manager/rules/service/autoscale.h"
 
 #include "base/clock.h"
 #include "base/limits/swarm/autoscale.h"

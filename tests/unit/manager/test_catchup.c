@@ -4,7 +4,7 @@
  * A real replica is the only manager. The linker wraps controller_derive(), so that a test decides
  * how long the start takes.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include <fcntl.h>
 #include <unistd.h>

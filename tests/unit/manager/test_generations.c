@@ -1,7 +1,7 @@
 /*
  * Tests of comparing a swarm's generations, and of detecting client writes that a recovery lacks.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include "base/limits/swarm/raft.h"
 #include "manager/inventory.h"

@@ -4,16 +4,16 @@
  * The simulations (tests/sim/README.md) compare placements and times with real losses. These tests
  * cover the findings, the sites, and what the simulations lack.
  */
-#include "unit/manager/volumes_rig.h"
+#include "unit/manager/volumes/volumes_rig.h"
 
 #include "base/limits/swarm/dns_duty.h"
 #include "base/limits/swarm/impact.h"
 #include "manager/impact/prediction.h"
-#include "manager/rules/dns_schedule.h"
-#include "manager/rules/dns_wanted.h"
-#include "manager/rules/proxy_routes.h"
-#include "model/swarm/certificate.h"
-#include "model/swarm/dns_zone.h"
+#include "manager/rules/dns/dns_schedule.h"
+#include "manager/rules/dns/dns_wanted.h"
+#include "manager/rules/proxy/proxy_routes.h"
+#include "model/swarm/dns/dns_zone.h"
+#include "model/swarm/proxy/certificate.h"
 
 #define LOCAL_IMAGE "sha256:" SNAPSHOT_ID
 #define FILES "shipped:shop:" SNAPSHOT_ID

@@ -4,7 +4,7 @@
  * It prints the CPU time for docs/benchmarks.md. That depends on the host and the build, so only
  * the longest step's share of it is checked. tests/growth/test_impact.c bounds the work.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include <time.h>
 

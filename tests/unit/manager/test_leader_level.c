@@ -3,10 +3,10 @@
  */
 #include "manager/member/leader_level.h"
 
-#include "model/value/backup_labels.h"
+#include "model/value/backup/backup_labels.h"
 #include "model/value/labels.h"
-#include "model/wire/stack_request.h"
-#include "unit/manager/controllers.h"
+#include "model/wire/stack/stack_request.h"
+#include "unit/manager/controller/controllers.h"
 
 static const char *warning;
 static struct err refusal;

@@ -4,7 +4,7 @@
 #include "base/limits/log_archive.h"
 #include "manager/data/log_archives.h"
 #include "model/value/features.h"
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #define WEB "webwebwebweb"
 

@@ -1,7 +1,7 @@
 /*
  * Tests that a one-off job has one task at most, and goes away without its client.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include "base/limits/swarm/one_off.h"
 #include "model/value/one_off.h"

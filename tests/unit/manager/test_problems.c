@@ -1,13 +1,13 @@
 /*
  * Tests of the rules that find problems, against the real controllers.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include "base/limits/swarm/problems.h"
 #include "manager/problems/scan.h"
 #include "manager/session/usage.h"
-#include "model/swarm/certificate.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/certificate.h"
+#include "model/swarm/proxy/proxy.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 

@@ -9,7 +9,7 @@
 #include <fcntl.h>
 
 #include "base/limits/swarm/raft.h"
-#include "unit/manager/raft_rig.h"
+#include "unit/manager/raft/raft_rig.h"
 #include "unit/timing.h"
 
 static char dir[64];

@@ -1,7 +1,7 @@
 /*
  * Tests of restores from kept volumes, and of the warnings of restores and failovers.
  */
-#include "unit/manager/volumes_rig.h"
+#include "unit/manager/volumes/volumes_rig.h"
 
 #include "manager/member/leader_level.h"
 

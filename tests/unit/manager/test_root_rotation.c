@@ -1,7 +1,7 @@
 /*
  * Tests of root rotation on the leader: starting one, joins during one, and the switch.
  */
-#include "unit/manager/control_rig.h"
+#include "unit/manager/control/control_rig.h"
 
 #include "base/clock.h"
 #include "manager/ca/rotate.h"

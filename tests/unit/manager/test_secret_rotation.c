@@ -2,7 +2,7 @@
  * Tests of rotating secrets and configs: the requests, and the collection of old content.
  */
 #include "model/value/labels.h"
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include "base/limits/swarm/secret.h"
 #include "manager/control/control.h"

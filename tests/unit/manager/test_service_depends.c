@@ -2,7 +2,7 @@
  * Tests of validating service dependencies: the label's syntax, its limits and cycles.
  */
 #include "model/value/labels.h"
-#include "unit/manager/control_rig.h"
+#include "unit/manager/control/control_rig.h"
 
 #include "base/limits/swarm/service.h"
 #include "model/service/depends.h"

@@ -5,11 +5,11 @@
 #include "unit/manager/migration_rig.h"
 
 #include "base/mem.h"
-#include "manager/rules/service_sticky.h"
-#include "model/swarm/bindings.h"
+#include "manager/rules/volumes/service_sticky.h"
+#include "model/swarm/volumes/bindings.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
-#include "model/wire/frontend.h"
+#include "model/wire/network/frontend.h"
 
 #define MANY 40000 /* so many removed nodes do not fit into one log entry */
 

@@ -4,7 +4,7 @@
  * It stays near the other managers' clocks. If it was ahead, it is moved back together with all
  * stored timestamps.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include "manager/replica/timekeeper.h"
 #include "manager/store/store_time.h"

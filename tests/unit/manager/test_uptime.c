@@ -4,15 +4,15 @@
  * Each manager has a real timekeeper and its own clocks. They share one store, and the tests know
  * the true time.
  */
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #include "base/limits/clock.h"
 #include "manager/replica/timekeeper.h"
-#include "manager/rules/stack_expiry.h"
-#include "manager/rules/stack_state.h"
+#include "manager/rules/stack/stack_expiry.h"
+#include "manager/rules/stack/stack_state.h"
 #include "manager/store/store_time.h"
-#include "model/swarm/access.h"
-#include "model/swarm/bindings.h"
+#include "model/swarm/access/access.h"
+#include "model/swarm/volumes/bindings.h"
 #include "unit/seed.h"
 
 #define MINUTE (60 * NS_PER_SEC)

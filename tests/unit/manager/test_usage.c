@@ -3,7 +3,7 @@
  */
 #include "base/timers.h"
 #include "manager/session/usage.h"
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
 #define PERIOD LIMIT_USAGE_PERIOD_MS
 

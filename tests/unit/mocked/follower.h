@@ -5,15 +5,15 @@
 #pragma once
 
 #include "agent/engine/engine_query.h"
-#include "unit/manager/controllers.h"
+#include "unit/manager/controller/controllers.h"
 
-#include "agent/engine/engine_pull.h"
+#include "agent/engine/image/engine_pull.h"
 #include "base/limits/swarm/image_follow.h"
 #include "manager/member/member.h"
 #include "manager/problems/image_problems.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/deployment.h"
-#include "model/swarm/image_follow.h"
+#include "model/swarm/follow/image_follow.h"
+#include "model/swarm/update/deployment.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 #include "node/leader/duty.h"

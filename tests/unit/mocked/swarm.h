@@ -6,12 +6,12 @@
 #include "unit/mocked/nodes.h"
 #include "unit/mocked/streams.h"
 
-#include "node/swarm_agent.h"
-#include "node/swarm_call.h"
-#include "node/swarm_clone.h"
-#include "node/swarm_generation.h"
-#include "node/swarm_impl.h"
-#include "node/swarm_listener.h"
+#include "node/swarm/recovery/swarm_call.h"
+#include "node/swarm/recovery/swarm_clone.h"
+#include "node/swarm/recovery/swarm_generation.h"
+#include "node/swarm/swarm_agent.h"
+#include "node/swarm/swarm_impl.h"
+#include "node/swarm/swarm_listener.h"
 
 #define TEXT(s) ((char[]){s}) /* for members that are not const */
 

@@ -4,16 +4,16 @@
  */
 #include "unit/mocked/rig.h"
 
+#include "agent/engine/backup/engine_restic_image.h"
 #include "agent/engine/engine.h"
-#include "agent/engine/engine_restic_image.h"
 #include "agent/restic/command.h"
-#include "api/cluster/backup.h"
+#include "api/cluster/recovery/backup.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volumes/slot_volumes.h"
+#include "model/swarm/backup/image_backup.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/image_backup.h"
 #include "node/leader/backup/job.h"
 
 #define RETRY_MS (LIMIT_MAINTENANCE_RETRY_S * 1000)

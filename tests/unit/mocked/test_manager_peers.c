@@ -10,8 +10,8 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/rollback_detect.h"
 #include "manager/replica/clocks.h"
-#include "node/swarm_impl.h"
-#include "node/swarm_role.h"
+#include "node/swarm/swarm_impl.h"
+#include "node/swarm/swarm_role.h"
 
 #define TERM 7
 #define LAST_INDEX 50

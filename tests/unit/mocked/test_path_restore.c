@@ -13,7 +13,7 @@
 #include "agent/mover/files/path_restore.h"
 #include "base/file.h"
 #include "base/str.h"
-#include "model/swarm/restic_snapshot.h"
+#include "model/swarm/backup/restic_snapshot.h"
 #include "unit/wrap.h"
 
 #define LIST "cd srv; grep -r --exclude-dir='.shoal-*' . . | sort | tr '\\n' ' '"

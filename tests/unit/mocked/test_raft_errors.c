@@ -10,7 +10,7 @@
 #include "base/frame.h"
 #include "manager/raft/raft_disk_impl.h"
 #include "manager/raft/raft_impl.h"
-#include "unit/manager/raft_rig.h"
+#include "unit/manager/raft/raft_rig.h"
 #include "unit/timing.h"
 
 static struct rig group;

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "agent/engine/engine_writers.h"
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/mover/files/mirror.h"
 #include "agent/mover/snapshot.h"
 #include "base/file.h"

@@ -3,8 +3,8 @@
  */
 #include "unit/mocked/swarm.h"
 
-#include "node/swarm_address.h"
-#include "node/swarm_follow.h"
+#include "node/swarm/swarm_address.h"
+#include "node/swarm/swarm_follow.h"
 
 #define POLL_MS 500
 #define OLD "192.0.2.10"

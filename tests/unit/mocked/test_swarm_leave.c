@@ -3,11 +3,11 @@
  */
 #include "unit/mocked/swarm.h"
 
-#include "agent/engine/engine_log_archive.h"
-#include "agent/engine/engine_overlay.h"
 #include "agent/engine/engine_shipped.h"
+#include "agent/engine/logs/engine_log_archive.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "base/limits/swarm/leave.h"
-#include "node/swarm_request.h"
+#include "node/swarm/swarm_request.h"
 
 static bool removing;
 

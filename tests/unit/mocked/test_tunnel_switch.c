@@ -5,13 +5,13 @@
  * managers would. A veth pair between their transit namespaces stands in for the cipher, so the
  * kernel needs none. tests/vm/test_encrypt_all.py uses the real ones.
  */
-#include "agent/engine/engine_overlay.h"
+#include "agent/engine/network/engine_overlay.h"
 #include "growth/inline_pool.h"
-#include "unit/agent/networks_rig.h"
+#include "unit/agent/network/networks_rig.h"
 #include "unit/limits/rig.h"
 
-#include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_usage.h"
+#include "agent/engine/network/engine_encryption.h"
 #include "agent/network/networks.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"

@@ -5,7 +5,7 @@
 
 #include "model/problem/reason.h"
 #include "model/service/blame.h"
-#include "model/swarm/deployment.h"
+#include "model/swarm/update/deployment.h"
 
 static void assert_summary(const char *reason, int64_t code, const char *error,
 			   const char *expected)

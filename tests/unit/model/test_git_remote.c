@@ -4,7 +4,7 @@
 #include "unit/test.h"
 
 #include "base/limits/swarm/git.h"
-#include "model/value/git_remote.h"
+#include "model/value/follow/git_remote.h"
 
 #define KEY "-----BEGIN EC PRIVATE KEY-----\nAAAA\n-----END EC PRIVATE KEY-----"
 #define CERTIFICATE "-----BEGIN CERTIFICATE-----\nBBBB\n-----END CERTIFICATE-----"

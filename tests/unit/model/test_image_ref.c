@@ -1,5 +1,5 @@
 /*
- * Tests for model/value/image_ref.h: names are parsed, shown and rejected as in Docker.
+ * Tests for model/value/image/image_ref.h: names are parsed, shown and rejected as in Docker.
  */
 #include "unit/test.h"
 
@@ -8,8 +8,8 @@
 
 #include "base/limits/image.h"
 #include "base/mem.h"
-#include "model/value/image_ref.h"
-#include "model/value/registry_host.h"
+#include "model/value/image/image_ref.h"
+#include "model/value/image/registry_host.h"
 
 #define D64 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define D "sha256:" D64

@@ -1,5 +1,5 @@
 /*
- * Tests of model/value/log_driver.h: the driver table and the drivers' options.
+ * Tests of model/value/logs/log_driver.h: the driver table and the drivers' options.
  */
 #include "unit/test.h"
 
@@ -10,7 +10,7 @@
 #include "base/limits/engine.h"
 #include "base/limits/logging.h"
 #include "base/mem.h"
-#include "model/value/log_options.h"
+#include "model/value/logs/log_options.h"
 
 static void test_drivers(void **state)
 {

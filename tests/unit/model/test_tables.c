@@ -14,16 +14,16 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "model/proxy/update.h"
-#include "model/wire/backup.h"
+#include "model/wire/backup/backup.h"
 #include "model/wire/call.h"
 #include "model/wire/join.h"
 #include "model/swarm/object.h"
 #include "model/swarm/service.h"
 #include "model/wire/session.h"
-#include "model/wire/volume_order.h"
-#include "model/wire/volume_query.h"
-#include "model/wire/draining.h"
-#include "model/wire/transfer.h"
+#include "model/wire/volumes/volume_order.h"
+#include "model/wire/volumes/volume_query.h"
+#include "model/wire/network/draining.h"
+#include "model/wire/volumes/transfer.h"
 
 /* Messages that nodes of different versions exchange, in addition to the object kinds. */
 static const struct table *const messages[] = {

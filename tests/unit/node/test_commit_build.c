@@ -12,8 +12,8 @@
 #include "base/file.h"
 #include "base/limits/commit.h"
 #include "builder/builder.h"
-#include "model/wire/stack_request.h"
-#include "node/leader/commit_build.h"
+#include "model/wire/stack/stack_request.h"
+#include "node/leader/follow/commit_build.h"
 
 struct build {
 	struct build_options options;

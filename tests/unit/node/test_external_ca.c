@@ -5,8 +5,8 @@
 
 #include "agent/engine/engine_query.h"
 #include "base/limits/swarm/ca.h"
-#include "node/external_ca.h"
-#include "node/swarm_impl.h"
+#include "node/swarm/external_ca.h"
+#include "node/swarm/swarm_impl.h"
 
 static void posted(void *arg, int status, const struct buf *body, const struct err *e)
 {

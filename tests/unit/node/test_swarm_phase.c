@@ -1,5 +1,5 @@
 /*
- * Tests of the table of transitions in node/swarm_phase.c.
+ * Tests of the table of transitions in node/swarm/swarm_phase.c.
  */
 #include "unit/test.h"
 
@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "node/swarm_phase.h"
+#include "node/swarm/swarm_phase.h"
 
 #define BIT(n) (1u << (n))
 #define ALL_PHASES (BIT(SWARM_PHASES) - 1)

@@ -10,10 +10,10 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "node/swarm_cert.h"
-#include "node/swarm_generation.h"
-#include "node/swarm_impl.h"
-#include "node/swarm_role.h"
+#include "node/swarm/recovery/swarm_generation.h"
+#include "node/swarm/swarm_cert.h"
+#include "node/swarm/swarm_impl.h"
+#include "node/swarm/swarm_role.h"
 
 static bool read_only;
 

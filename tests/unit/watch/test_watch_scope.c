@@ -8,7 +8,7 @@
 #include "api/events/event_view.h"
 #include "api/events/watch.h"
 #include "base/mem.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define OURS "0000000000000000000000001"
 #define THEIRS "0000000000000000000000002"

@@ -8,7 +8,7 @@
 #include "base/limits/swarm/stack.h"
 #include "manager/member/manager_impl.h"
 #include "manager/session/pinning.h"
-#include "model/swarm/grant.h"
+#include "model/swarm/access/grant.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define OLD_ID "sha256:1111111111111111111111111111111111111111111111111111111111111111"

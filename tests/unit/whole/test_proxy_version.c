@@ -5,7 +5,7 @@
 #include "unit/whole/rig.h"
 
 #include "agent/session/session_impl.h"
-#include "model/swarm/proxy.h"
+#include "model/swarm/proxy/proxy.h"
 
 static uint64_t received;
 

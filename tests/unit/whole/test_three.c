@@ -4,8 +4,8 @@
 #include "unit/whole/rig_three.h"
 
 #include "manager/raft/raft_impl.h"
-#include "model/swarm/grant.h"
-#include "model/wire/stack_request.h"
+#include "model/swarm/access/grant.h"
+#include "model/wire/stack/stack_request.h"
 
 static struct asked barrier_of(struct host *h)
 {

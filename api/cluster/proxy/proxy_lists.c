@@ -1,0 +1,192 @@
+/*
+ * GET /proxy/nodes and GET /proxy/routes.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "api/cluster/proxy/proxy.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "manager/manager_proxy.h"
+#include "model/proxy/view.h"
+#include "model/swarm/proxy/certificate.h"
+
+/* ---- Nodes ---- */
+
+#define OLD_HAPROXY_WARNING                                                                      \
+	"HAProxy is older than 3.0, so only gRPC clients get HTTP/2; install a newer one, or a " \
+	"release of Shoal, which includes it"
+
+static bool node_write(void *state, const struct store *s, const struct object *o, struct buf *ret)
+{
+	const struct api_req *r = state;
+	const struct node *n = (const struct node *)o;
+	const struct proxy_status *status = n->description.proxy;
+	struct proxy_node_view v = {.id = o->id, .hostname = n->description.hostname};
+	const struct dns_zone_node *listed = dns_node_listed(s, o->id);
+	const char *name = proxy_phase_names[PROXY_STARTING];
+	auto_free char *blocked = NULL;
+
+	if (!proxy_node_selected(s, n))
+		return false;
+	if (n->status.state == NODE_DOWN) {
+		name = "down";
+	} else if (status && status->settings_version >= store_proxy(s)->o.version.index) {
+		name = proxy_phase_names[MIN_OF((unsigned)status->state, (unsigned)PROXY_FAILING)];
+		/* The error may name the services of any stack. */
+		v.error = access_is_scoped(r->token) ? NULL : status->error;
+		v.serving = status->serving;
+		v.warning = status->old_haproxy ? (char *)OLD_HAPROXY_WARNING : NULL;
+		if (str_is_set(status->trusts_tasks) && !access_is_scoped(r->token))
+			v.warning = status->trusts_tasks;
+		if (str_is_set(status->blocked) && !access_is_scoped(r->token))
+			v.warning = blocked =
+				xasprintf("%s %s", status->blocked, str_or_empty(status->remedy));
+	}
+	v.state = (char *)name;
+	if (listed && listed->listing <= DNS_KEPT)
+		v.dns = (char *)dns_listing_names[listed->listing];
+	(void)json_write(&proxy_node_view_table, &v, ret);
+	return true;
+}
+
+void proxy_nodes_ready(struct api_req *r, struct manager *m)
+{
+	api_list_reply(r, m,
+		       &(struct api_list){.kind = KIND_NODE, .write = node_write, .state = r});
+}
+
+/* ---- Routes ---- */
+
+struct route_list {
+	struct api_swarm *swarm;
+	struct buf ui; /* the JSON of the web UI's route, which has no service */
+};
+
+static struct certificate_view *certificate_describe(const struct store *s, const char *host)
+{
+	char id[CERTIFICATE_ID_MAX];
+	const struct certificate *c;
+	struct certificate_view v;
+
+	certificate_id(host, id);
+	c = (const struct certificate *)store_get(s, KIND_CERTIFICATE, id);
+	if (!c)
+		return NULL;
+	v = (struct certificate_view){.source = xstrdup(certificate_source_name(c->source)),
+				      .wanted = xstrdup(certificate_source_name(c->wanted)),
+				      .issuer = xstrdup(c->issuer),
+				      .not_before = c->not_before,
+				      .not_after = c->not_after,
+				      .renew_at = c->renew_at};
+	if (c->attempts.failure != CERTIFICATE_OK) {
+		v.failure = xstrdup(certificate_failure_name(c->attempts.failure));
+		v.error = xstrdup(c->attempts.error);
+		v.retry_at = c->attempts.retry_at;
+	}
+	return xmemdup(&v, sizeof v);
+}
+
+static void hosts_describe(const struct store *s, const struct proxy_route *route,
+			   struct route_view *v)
+{
+	const struct proxy_settings *settings = proxy_enabled(s);
+	bool https = route->https != ROUTE_HTTPS_OFF;
+	uint32_t usual = https ? PROXY_HTTPS_PORT : PROXY_HTTP_PORT;
+	uint32_t port =
+		!settings ? usual
+			  : proxy_public_port(&settings->front, https,
+					      https ? settings->https_port : settings->http_port);
+	auto_free char *suffix = port == usual ? xstrdup("") : xasprintf(":%" PRIu32, port);
+	const char *host;
+
+	v->path = xstrdup(route->path);
+	v->port = route->port;
+	for (size_t i = 0; (host = proxy_route_host(route, i)); i++) {
+		struct route_host_view *h = LIST_ADD(&v->hosts);
+
+		h->name = xstrdup(host);
+		h->url = xasprintf("http%s://%s%s%s", https ? "s" : "", host, suffix, route->path);
+		h->redirect = i >= route->hosts.n;
+		h->certificate = https ? certificate_describe(s, host) : NULL;
+	}
+}
+
+/* The manager may have stopped since the list began. */
+static void service_describe(const struct route_list *l, const struct store *s,
+			     const struct service *service, const char *id, struct route_view *v)
+{
+	const struct manager *m = l->swarm->manager(l->swarm->arg);
+	const struct usage *usage = m ? manager_usage(m) : NULL;
+	struct task_counts counts = store_service_counts(s, service->o.id);
+	struct route_traffic t;
+
+	v->tasks = counts.wanted;
+	v->ready_tasks = counts.running - counts.impaired;
+	if (usage && proxy_enabled(s) && usage_route_traffic(usage, id, &t)) {
+		const struct traffic_view traffic = {t.requests_per_s, t.errors_per_s,
+						     t.latency_ms};
+
+		v->traffic = xmemdup(&traffic, sizeof traffic);
+	}
+}
+
+static bool route_write(const struct route_list *l, const struct store *s, const struct object *o,
+			const char *id, struct buf *ret)
+{
+	struct route_view v = {0};
+	struct err e = ERR_INIT;
+	auto_route route = {0};
+	int rc = proxy_route_get(s, id, &route, &e);
+
+	if (rc == 0)
+		return false;
+	v.id = route_id_service(id);
+	v.route = *route_id_name(id) ? xstrdup(route_id_name(id)) : NULL;
+	v.name = xstrdup(o ? object_name(o) : "(web UI)");
+	if (rc > 0)
+		hosts_describe(s, &route, &v);
+	if (rc < 0 || proxy_route_users(s, &route, &e) < 0)
+		v.error = xstrdup(err_text(&e));
+	if (o)
+		service_describe(l, s, (const struct service *)o, id, &v);
+	(void)json_write(&route_view_table, &v, ret);
+	table_done(&route_view_table, &v);
+	return true;
+}
+
+/* Writes the routes of the service `o`, or that of the web UI if `o` is NULL. */
+static bool routes_write(void *state, const struct store *s, const struct object *o,
+			 struct buf *ret)
+{
+	CLEANUP(strs_done) struct strs ids = {0};
+
+	proxy_service_routes((const struct service *)o, &ids);
+	for (size_t i = 0; i < ids.n; i++) {
+		if (i)
+			(void)buf_addc(ret, ',');
+		if (!route_write(state, s, o, ids.v[i], ret)) /* the service is being deleted */
+			return false;
+	}
+	return ids.n > 0;
+}
+
+static void route_list_free(void *state)
+{
+	struct route_list *l = state;
+
+	buf_done(&l->ui);
+	free(l);
+}
+
+void proxy_routes_ready(struct api_req *r, struct manager *m)
+{
+	struct route_list *l = xcalloc(1, sizeof *l);
+	struct api_list list = {
+		.kind = KIND_SERVICE, .write = routes_write, .done = route_list_free, .state = l};
+
+	*l = (struct route_list){.swarm = r->ctx, .ui = BUF_INIT(LIMIT_HTTP_ANSWER)};
+	if (!access_is_scoped(r->token) && routes_write(l, manager_store(m), NULL, &l->ui))
+		list.first = buf_text(&l->ui);
+	api_list_reply(r, m, &list);
+}
