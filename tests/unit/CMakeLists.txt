@@ -1,4 +1,5 @@
-# tests/unit mirrors the source tree, with one directory per library.
+# tests/unit mirrors the source tree, with one directory per library. The directories of features
+# below those are not part of a test's name.
 
 function(shoal_unit folder lib)
 	if(NOT TARGET shoal_${lib})
