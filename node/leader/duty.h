@@ -28,8 +28,12 @@ struct duty_type {
 };
 
 /* duties.c starts these. README.md says what they do. */
-extern const struct duty_type stack_guard_duty, stack_expirer_duty, image_follower_duty,
-	stack_poller_duty, backup_worker_duty, dns_records_duty;
+extern const struct duty_type stack_guard_duty;
+extern const struct duty_type stack_expirer_duty;
+extern const struct duty_type image_follower_duty;
+extern const struct duty_type stack_poller_duty;
+extern const struct duty_type backup_worker_duty;
+extern const struct duty_type dns_records_duty;
 
 struct duty {
 	const struct duty_type *type;

@@ -13,8 +13,10 @@ from pathlib import Path
 import floors
 from source import FLOORS, includes
 
-# These headers are the interfaces of the engine, the manager and its controllers. Several modules implement each.
-INTERFACES = ("agent/engine/**/engine*.h", "manager/manager*.h", "manager/controller/controller.h")
+# These headers are the interfaces of the engine, the manager, its controllers and the leader's duties.
+# Several modules implement each.
+INTERFACES = ("agent/engine/**/engine*.h", "manager/manager*.h", "manager/controller/controller.h",
+              "node/leader/duty.h")
 # Calls between the files below these directories run in one direction.
 ACYCLIC = ("agent/container", "agent/network/endpoint")
 
