@@ -10,7 +10,8 @@
  * Covers: cli/ssh.c:ssh_destination_* cli/container/container_flags.c
  * Covers: cli/container/container_ports.c cli/container/container_devices.c
  * Covers: cli/container/container_networks.c cli/service/service_flags.c
- * Covers: cli/service/service_lists.c cli/build/spec.c:*_parse cli/build/spec_outputs.c
+ * Covers: cli/service/service_lists.c cli/build/spec.c:*_parse,*output*,is_type,is_true
+ * Covers: cli/build/spec.c:*annotation*,cache_imports_set,request_defaults,build_spec_finish
  * Covers: cli/build/display.c:*_parse model/buildkit/attrs.c:*_parse
  * Dictionary: model/service/service_settings.h cli/program/commands_engine.c
  * Options: -max_len=1024
