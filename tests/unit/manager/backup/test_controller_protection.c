@@ -49,7 +49,7 @@ static void an_automatic_rollback_that_turns_on_backups_removes_nothing_at_once(
 	strmap_set(&s->spec.labels, BACKUP_LABEL, "off");
 	update_fail(s);
 	assert_true(label_is(&db()->spec.labels, BACKUP_LABEL, "@hourly"));
-	assert_false(maintenance_retention(db(), &(struct retention){0}));
+	assert_non_null(db()->retention_start); /* so the label governs only later snapshots */
 }
 
 static bool retention_is_due(void)
