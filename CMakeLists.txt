@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(shoal VERSION 0.4.0 LANGUAGES C)
+project(shoal VERSION 0.5.0 LANGUAGES C)
 
 # On 32-bit targets, the raw system calls that set a container's user take 16-bit IDs, so that user
 # 65536 would become root, and the default seccomp filter would have no rules.
