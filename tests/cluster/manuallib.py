@@ -160,3 +160,21 @@ def reader():
     finally:
         subprocess.run([TOOL, "--dir", base / "c", "down"], capture_output=True, timeout=300, check=False)
         shutil.rmtree(base)
+
+
+@pytest.fixture
+def host(reader):
+    """A reader on the host node1, which has its own network, /run and /var/lib, and a daemon outside any swarm."""
+    reader.prepare("""
+        deploy/cluster up --no-swarm
+        deploy/cluster stop m1
+        mkdir "$HOME/lib"
+        deploy/cluster in m1 sh -ec 'hostname node1; mount -t tmpfs run /run; mount --bind "$HOME/lib" /var/lib'
+        deploy/cluster start m1""")
+    reader.enter = [str(TOOL), "in", "m1"]
+    return reader
+
+
+def cgroup_of(host):
+    """Returns the cgroup that `deploy/cluster down` empties and removes."""
+    return host.prepare(r"""tr '\0' '\n' </proc/$(cat "$SHOAL_CLUSTER_DIR/m1/shoald.pid")/cmdline | tail -n 1""")

@@ -1,18 +1,20 @@
 """
-The manual's ways to bring data into a swarm, typed as they are printed: from a directory, and from a host with Compose.
+The manual's ways to bring data into a swarm, typed as they are printed: from a directory, from Compose and from Swarm.
 
 `ssh` is a stand-in that runs its command on the manager. The other computer has no `shoal`.
 """
 
 import io
 import os
+import shutil
 import subprocess
 import tarfile
 
+import manuallib
 import outside
 import pytest
 from apilib import running_dockerd
-from manuallib import Reader, blocks, steps
+from manuallib import Reader, blocks, cgroup_of, steps
 from swarmlib import BIN, IMAGE, TOOL, TOP
 from tokenlib import shoal
 from waiting import wait_for
@@ -21,6 +23,8 @@ pytestmark = [pytest.mark.swarm(1, 1), pytest.mark.slow]
 
 VOLUMES = TOP / "docs/deploying/volumes.md"
 COMPOSE = TOP / "docs/migrating-from-compose.md"
+MIGRATING = TOP / "docs/migrating-from-swarm.md"
+reader, host = manuallib.reader, manuallib.host
 LIST = "cd /uploads; find . | sort | xargs stat -c '%n %u:%g %a %h'; cat photos/a"
 
 
@@ -118,3 +122,29 @@ def test_a_compose_project_moves_with_its_data_and_returns(swarm, dockerd, tmp_p
         host.check(command, shown)
     wait_for("the old database", lambda: sql("SELECT count(*) FROM orders") == "1000", 120, every=0.5)
     subprocess.run(["docker", "compose", "down", "--volumes"], cwd=host.checkout, env=host.env, timeout=120, check=True)
+
+
+@pytest.mark.peers
+@pytest.mark.skipif(not (shutil.which("dockerd") and shutil.which("docker")), reason="needs dockerd")
+def test_migrating_from_swarm(host):
+    page = MIGRATING
+    (host.checkout / "stack.yml").write_text(blocks(page, "yaml")[0])
+    host.enter += ["env", "DOCKER_HOST=unix:///run/docker.sock"]
+    host.prepare(f"""
+        echo '{{}}' >dockerd.json
+        setsid dockerd --config-file dockerd.json --host "$DOCKER_HOST" --cgroup-parent {cgroup_of(host)}/docker \\
+            --exec-opt native.cgroupdriver=cgroupfs >dockerd.log 2>&1 &""")
+    wait_for("dockerd", lambda: host.type("docker version").returncode == 0, 90,
+             show=(host.checkout / "dockerd.log").read_text)
+    host.prepare("""
+        deploy/mkimage shop/web:1 web.tar sh -c 'trap exit TERM; httpd -f -h /var/www & wait'
+        docker load --input web.tar
+        docker swarm init --advertise-addr eth0
+        printf s3cret | docker secret create db_password -
+        printf 'a\\nb' | docker config create site_config -
+        docker stack deploy --resolve-image never --compose-file stack.yml shop""")
+    write = "docker exec $(docker ps --quiet) sh -c 'echo Welcome to the shop >/var/www/index.html'"
+    wait_for("Docker's task", lambda: host.type(write).returncode == 0, 90, every=0.5,
+             show=lambda: host.type("docker service ps --no-trunc shop_web").stdout)
+    host.follow(page)
+    assert host.prepare("shoal exec shop_web.1 cat /run/secrets/db_password /site_config") == "s3creta\nb"
