@@ -320,13 +320,13 @@ def test_the_tokens_of_a_rule_have_one_share_of_the_connections(own, trusted):
 def test_the_manuals_recipe_deploys_a_stack(manager, trusted, tmp_path, system):
     issuer = trusted(manager)
     issuer.publish(Key(issuer.ca, "rsa", 2048))
-    text = (DOCS.parent / "operating/oidc.md").read_text().split(f"## {system}\n")[1].replace("\\\n", "")
+    text = (DOCS / "oidc.md").read_text().split(f"## {system}\n")[1].replace("\\\n", "")
     text = text.replace("swarm.example.com:2376", "127.0.0.1:2376")
     command = shlex.split(re.search(r"\$ shoal (.*)", text)[1])
     command[command.index("--issuer") + 1] = issuer.url
     assert admin(manager, *command, "--issuer-ca", issuer.ca.pem) == "shop"
     pipeline = pytest.importorskip("yaml").safe_load(re.search("```yaml(.*?)```", text, re.S)[1])
-    (tmp_path / "stack.yml").write_text(json.dumps({"version": "3.8", "services": {
+    (tmp_path / "compose.yaml").write_text(json.dumps({"version": "3.8", "services": {
         "web": {"image": f"127.0.0.1:{issuer.socket.getsockname()[1]}/{IMAGE}", "deploy": {"replicas": 0}}}}))
     (tmp_path / "env").touch()
     env = {"PATH": f"{SHOAL.parent}:{manager.remote().env()['PATH']}", "SHOAL_CA": admin(manager, "token", "ca"),
