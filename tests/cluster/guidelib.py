@@ -7,11 +7,10 @@ node mN of provisionlib.py, whose stand-in for install.sh also takes the place o
 
 import contextlib
 import http.server
-import os
 import re
 import shutil
-import subprocess
 import threading
+from types import SimpleNamespace
 
 import outside
 import pytest
@@ -20,14 +19,23 @@ from dnslib import CLOUDFLARE_URL
 from manuallib import HOST_COMMANDS, Reader, steps
 from provisionlib import ARCH, SSHD, Hosts
 from registrylib import listen_in
+from sampleimage import write_image
 from storagelib import SECRET
 from swarmimages import shoal
 from swarmlib import BIN, TOP
 from trafficlib import HUB, host
-from waiting import wait_for
 
-PAGES = [TOP / f"docs/guide/{name}.md" for name in (
-    "install", "first-application", "more-servers", "deploying", "data", "watching", "upgrading", "when-it-breaks")]
+PAGES = INSTALL, CLUSTER, APPLICATION, DATA, BREAKS = [TOP / f"docs/guide/{name}.md" for name in (
+    "install", "cluster", "first-application", "data", "when-it-breaks")]
+INSTALLATION = TOP / "docs/reference/installation.md"
+UPGRADE = TOP / "docs/tasks/upgrade-shoal.md"
+OFFLINE = TOP / "docs/tasks/install-without-internet.md"
+
+# The sections that are not for a reader with three servers, a domain at Cloudflare and a bucket.
+OTHER_DNS, NO_DOMAIN, LATER = VARIANTS = (
+    "With another DNS provider", "Without a domain", "If you add a skipped step later")
+# The sections of INSTALLATION that the guide's first server follows too.
+OPTIONS = "Use a separate disk", "Check a host", "Run shoal without sudo", "Use the docker command"
 CHAT_PORT = 8065
 PATH = "/opt/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"
 
@@ -64,12 +72,13 @@ IMAGES = {
                    "--pwfile=$POSTGRES_PASSWORD_FILE/; s/all trust/all scram-sha-256/' /start",
 }
 
+NGINX = "echo '<h1>Welcome to nginx!</h1>' >/tmp/index.html; trap exit TERM; httpd -f -h /tmp & wait"
+
 # The examples' names and addresses, and what the test has in their place.
 LOCAL = [
     (r"\bserver(\d)\b", r"m\1"),
     (r"\b192\.0\.2\.", "10.200.0."),
     (r"https://s3\.example\.com", f"http://{HUB}:8333"),
-    (r"https://chat\.example\.com", f"http://{HUB}:{CHAT_PORT}"),
     ("REPOSITORY", "/home/admin/origin"),
     ("/dev/sdb|LABEL=shoal", "/run/disk"),
     ("--snapshot 3f9a61c2", '--snapshot "$STATE"'),
@@ -80,9 +89,7 @@ LOCAL = [
 
 # For the commands that contain the first pattern, the part of the output that depends on the scheduler or the load.
 UNPREDICTABLE = [
-    (" stats$", r"\S*\d\S*(%|iB)|(?<= )\d(?= )"),
-    (" proxy logs ", r"^\S+Z|\b\d+(B|ms)\b|(?<=@)m\d"),
-    (" service data$", r"\bm3\b"),
+    (" service data$", r"\bm\d\b"),
     (" node upgrade ", r"m2 \(\S+\)"),
 ]
 
@@ -96,16 +103,28 @@ def build_base_images(swarm, directory):
         shoal(swarm, "m1", "build", "--tag", tag, directory)
 
 
+def load_nginx(swarm, node):
+    """Gives a server the image nginx:alpine, in which BusyBox stands in for nginx."""
+    shoal(swarm, node, "load", "--input", write_image("nginx:alpine", swarm.base / "nginx.tar", "sh", "-c", NGINX))
+
+
 def localized(text):
     for pattern, replacement in LOCAL:
         text = re.sub(pattern, replacement, text)
     return text
 
 
-def guide_steps():
-    """Returns (command, expected output, exit status) for all commands of the guide, in order."""
+def section_steps(page, *titles):
+    """Returns the steps under these headings of a page. Without titles, returns all steps but those of VARIANTS."""
+    sections = dict(re.findall(r"^##+ ([^\n]*)\n(.*?)(?=^##|\Z)", page.read_text(), re.M | re.S))
+    return [step for title in titles or [title for title in sections if title not in VARIANTS]
+            for step in steps(SimpleNamespace(read_text=lambda title=title: sections[title]))]
+
+
+def for_servers(printed):
+    """Returns (command, expected output, exit status) for the steps of a page, with the test's names and addresses."""
     found = []
-    for command, expected in (map(localized, step) for page in PAGES for step in steps(page)):
+    for command, expected in (map(localized, step) for step in printed):
         for words, pattern in UNPREDICTABLE:
             if re.search(words, command):
                 expected = re.sub(pattern, "...", expected, flags=re.M)
@@ -116,14 +135,9 @@ def guide_steps():
     return found
 
 
-def six_commands():
-    """Returns the commands in the table on the guide's first page."""
-    return re.findall(r"^\| `(shoal .*?)` \|", localized(PAGES[0].read_text()), re.M)
-
-
 def closed_ports():
     """Returns an nftables match for the packets between servers that the guide's table of ports does not allow."""
-    ports = re.findall(r"(\d+)/(tcp|udp)", (TOP / "docs/guide/more-servers.md").read_text())
+    ports = re.findall(r"(\d+)/(tcp|udp)", "".join(re.findall(r"^\|.*", CLUSTER.read_text(), re.M)))
     allowed = ", ".join(f"{protocol} . {port}" for port, protocol in ports)
     return "meta l4proto { tcp, udp } " + " ".join(f"meta l4proto . th {end} != {{ {allowed} }}"
                                                    for end in ("sport", "dport"))
@@ -167,8 +181,13 @@ class Admin(Reader):
     """Types the guide's commands in order. The test calls follow() up to each point where the text asks for more."""
 
     def __init__(self, servers, env):
-        self.servers, self.env, self.left = servers, {"PATH": PATH, "HOME": "/home/admin", **env}, guide_steps()
+        self.servers, self.env, self.left = servers, {"PATH": PATH, "HOME": "/home/admin", **env}, []
         self.log_in("m1")
+
+    def read(self, page, *titles):
+        """Turns to a page, or to some of its sections, once all earlier commands have run."""
+        self.follow()
+        self.left = for_servers(section_steps(page, *titles))
 
     def log_in(self, node, directory="/home/admin"):
         self.checkout = directory
@@ -189,22 +208,6 @@ class Admin(Reader):
         self.follow(words)
         command, expected, status = self.left.pop(0)
         self.check(" ".join([command, *flags]), expected, status)
-
-    @contextlib.contextmanager
-    def running_next(self):
-        """Runs the next command on a terminal. Yields once it has printed as many lines as the page shows."""
-        command, expected, _ = self.left.pop(0)
-        output = self.servers.base / "terminal"
-        master, terminal = os.openpty()
-        with (open(master), open(terminal) as stdin, open(output, "w") as stdout,
-              subprocess.Popen([*self.enter, "bash", "-c", command], env=self.env, stdin=stdin, stdout=stdout,
-                               stderr=stdout) as process):
-            try:
-                wait_for(f"the output of `{command}`", lambda: output.read_text().count("\n") >= expected.count("\n"),
-                         60, show=output.read_text)
-                yield expected, output.read_text()
-            finally:
-                process.kill()
 
 
 class Chat(http.server.BaseHTTPRequestHandler):

@@ -7,20 +7,20 @@ import re
 
 import manuallib
 import pytest
+from guidelib import CLUSTER, INSTALLATION, OFFLINE, OPTIONS, UPGRADE, section_steps
 from guidelib import PAGES as GUIDE
 from manuallib import HOST_COMMANDS, blocks, cgroup_of, matches, steps
 from swarmlib import TOOL, TOP
 
 README = TOP / "README.md"
-INSTALLATION = TOP / "docs/operating/installation.md"
-LOCAL_CLUSTER = TOP / "docs/operating/local-cluster.md"
+LOCAL_CLUSTER = TOP / "docs/reference/local-cluster.md"
 reader = manuallib.reader
 host = manuallib.host
 
 
 def test_every_command_is_covered():
     assert sorted((TOP / "docs/guide").iterdir()) == sorted(GUIDE)
-    pages = [README, INSTALLATION, LOCAL_CLUSTER, *GUIDE]
+    pages = [README, INSTALLATION, LOCAL_CLUSTER, UPGRADE, OFFLINE, *GUIDE]
     for page in pages:
         languages = re.findall(r"^ *```(.*)", page.read_text(), re.M)[::2]
         assert steps(page) and set(languages) <= {"console", "yaml"}, page
@@ -29,6 +29,15 @@ def test_every_command_is_covered():
     for command, (file, text) in HOST_COMMANDS.items():
         assert command in shown, f"no page shows `{command}`"
         assert text in (TOP / file).read_text(), f"{file} no longer runs `{command}`"
+    run = section_steps(INSTALLATION, "Quick start", *OPTIONS)
+    assert [step for step in steps(INSTALLATION) if step not in run and step[0] not in HOST_COMMANDS] == []
+
+
+def test_the_guide_runs_each_of_its_six_commands_once_and_in_order():
+    six = re.findall(r"^\| \d\. `(shoal .*?)` \|", CLUSTER.read_text(), re.M)
+    run = [" ".join(command.split()[1:4]) for page in GUIDE[1:3] for command, _ in section_steps(page)
+           if command.startswith("sudo shoal ")]
+    assert len(six) == 6 and run[:6] == six
 
 
 def test_the_text_of_the_guide_names_only_commands_that_it_runs():
@@ -64,7 +73,8 @@ def test_quick_start(host):
     host.prepare(f"{TOOL} stop m1")
     host.enter += ["env", "-u", "SHOAL_HOST", "-u", "DOCKER_HOST"]
     host.follow(README)
-    host.follow(INSTALLATION)
+    for command, expected in section_steps(INSTALLATION, "Quick start"):
+        host.check(command, expected)
 
 
 @pytest.mark.slow

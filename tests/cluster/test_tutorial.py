@@ -1,5 +1,5 @@
 """
-Runs the eight pages of docs/guide as they are printed, with pebble as the CA and Chromium as the visitor.
+Runs docs/guide and the page on upgrading as they are printed, with pebble as the CA and Chromium as the visitor.
 SeaweedFS is the S3 provider, and a mock of Cloudflare's API writes to Knot. Between the servers, only the ports that
 the guide lists are open.
 
@@ -7,19 +7,17 @@ The hosts have no registry or mirror, so the base images are made from Debian's 
 server that builds the application. BusyBox stands in for nginx.
 """
 
-import json
+import contextlib
 import re
 import time
 
 import pytest
 from browserlib import ENTER, Browser, in_hub
 from dnslib import DnsPebble
-from guidelib import Admin, Servers, build_base_images, chat_server, closed_ports, six_commands
-from manuallib import matches
+from guidelib import (APPLICATION, BREAKS, CHAT_PORT, CLUSTER, DATA, INSTALL, INSTALLATION, LATER, NO_DOMAIN, OPTIONS,
+                      OTHER_DNS, UPGRADE, Admin, Servers, build_base_images, chat_server, closed_ports, load_nginx)
 from repositorylib import snapshots
-from sampleimage import write_image
 from storagelib import s3_server
-from swarmimages import shoal
 from trafficlib import HUB, node_address
 from tunnellib import cloud_firewall
 from waiting import wait_for
@@ -28,7 +26,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.peers]
 NAME = "guestbook.example.com"
 ENTRY, LATER_ENTRY = "Ada was here", "Grace came after the first backup"
 
-NGINX = "echo '<h1>Welcome to nginx!</h1>' >/tmp/index.html; trap exit TERM; httpd -f -h /tmp & wait"
 OWN_FILE = "services: {site: {image: 'nginx:alpine', restart: always, ports: ['8081:80']}}"
 
 
@@ -70,74 +67,100 @@ def move(admin, node):
         admin.prepare(f"sudo shoal service move guestbook_db.1 {node}")
 
 
-def install_and_deploy(admin, ca, page):
+@contextlib.contextmanager
+def providers(swarm, directory):
+    """Installs Shoal on m1, and starts the CA, the DNS and S3 providers and the firewall. Yields (admin, CA)."""
+    swarm.prepare()
+    swarm.install("m1", swarm.version)
+    build_base_images(swarm, directory)
+    (bucket := swarm.base / "s3").mkdir()
+    with DnsPebble(swarm) as ca, s3_server(swarm, bucket), cloud_firewall(swarm, closed_ports()):
+        (roots := swarm.base / "roots.pem").write_bytes(ca.root.read_bytes())
+        yield Admin(swarm, {"CURL_CA_BUNDLE": str(roots)}), ca
+
+
+def wait_https(admin):
+    wait_for("HTTPS", lambda: admin.type(f"curl -sf https://{NAME}").returncode == 0, 180, every=0.5)
+
+
+def install(swarm, admin):
+    load_nginx(swarm, "m1")
     admin.prepare(f'git init --quiet origin; mkdir myapp; echo "{OWN_FILE}" >myapp/compose.yaml')
-    admin.follow("shoald --check")
+    admin.read(INSTALL)
+    admin.read(INSTALLATION, *OPTIONS)
+    admin.follow()
     assert admin.prepare("findmnt --noheadings --output FSTYPE /var/lib/shoal") == "xfs"
-    admin.follow("--acme-email")
-    assert ca.orders() == [], "the site has worked without a domain"
-    ca.cloudflare.add(NAME, "A", node_address("m1"))
+    admin.log_in("m1")
+
+
+def run_six_commands(admin, ca):
+    admin.read(CLUSTER)
+    admin.run_next("node add")
+    publish(admin, "m1", "m2", "m3")
     admin.run_next("proxy enable", *ca.flags)
+    admin.follow()
+    assert admin.prepare("stat -c '%U %a' backup-password") == "admin 600"
+    admin.read(APPLICATION)
+    admin.follow("proxy ls")
+    assert admin.prepare("grep -o 'shoal[.a-z]*' compose.yaml") == "shoal.http.host"
+    wait_records(ca, "m1", "m2", "m3")
+    wait_https(admin)
+
+
+def check_protection(admin):
+    """Checks that the data has a backup and fails over, although no command or label has named it."""
+    admin.check("sudo shoal node impact", "...\nNo site would stay down.\n")
+    assert "until you act" not in admin.prepare("sudo shoal node impact")
+    admin.check("sudo shoal backup ls guestbook_db", "...\n... guestbook_db.1 ...\n")
+
+
+def sign_and_update(swarm, admin, page):
+    database = swarm.tasks("m1", "guestbook_db")[0]["ID"]
     admin.follow("curl")
-    wait_for("the certificate", lambda: admin.type(f"curl -sf https://{NAME}").returncode == 0, 90)
     page.driver.get(f"http://{NAME}/")
     page.type("[name=body]", ENTRY + ENTER)
     page.sees("Hello", ENTRY)
     assert page.driver.current_url == f"https://{NAME}/"
     assert page.run("return performance.getEntriesByType('navigation')[0].nextHopProtocol") == "h2"
-
-
-def add_servers_and_update(swarm, admin, ca, page):
-    database = swarm.tasks("m1", "guestbook_db")[0]["ID"]
-    admin.follow("stack rm")
-    wait_for("the reader's own stack", lambda: "nginx" in admin.type("curl -s http://127.0.0.1:8081").stdout, 90)
-    admin.run_next("curl -s --resolve")
-    publish(admin, "m1", "m2", "m3")
-    admin.run_next("--dns-records", *ca.flags)
-    admin.run_next("--hand-over")
-    wait_records(ca, "m1", "m2", "m3")
     admin.follow("import flsak/' app")
     serving = swarm.running("m1", "guestbook_web")
     admin.follow("stack history")
     assert swarm.running("m1", "guestbook_web") == serving
-    admin.follow("psql")
+    admin.follow("stack rm")
+    wait_for("the reader's own stack", lambda: "nginx" in admin.type("curl -s http://127.0.0.1:8081").stdout, 90)
+    admin.follow()
     page.driver.refresh()
     page.sees("Hello", ENTRY)
     assert swarm.tasks("m1", "guestbook_db")[0]["ID"] == database
 
 
 def restore_and_move(admin):
+    check_protection(admin)
+    move(admin, "m1")  # The page shows it there.
+    admin.read(DATA)
     admin.run_next("psql")
     assert ENTRY not in admin.prepare(f"curl -sf https://{NAME}")
-    admin.follow("--standby")
+    admin.follow("service move")
     admin.prepare(f"curl -sf --data 'body={LATER_ENTRY}' https://{NAME}")
-    admin.follow("shoal status")
+    admin.follow()
     assert LATER_ENTRY in entries(admin)
 
 
-def watch_and_upgrade(swarm, admin):
-    admin.follow("shoal ui")
-    admin.log_in("m5")  # as the reader's own computer
-    with admin.running_next() as (expected, output):
-        assert matches(expected, output), output
-        assert "<html" in admin.prepare("curl -sf http://127.0.0.1:8000/ui/")
-    admin.log_in("m1", "/home/admin/guestbook")
-
-    admin.follow("systemctl restart")
-    settings = swarm.dir / "m1/daemon.json"  # The page has replaced it, with Pebble's exception from the tests' proxy.
-    settings.write_text(json.dumps({**json.loads(settings.read_text()), "no-proxy": HUB}))
-    for verb in "stop", "start":
-        swarm.tool(verb, "m1")
+def upgrade(swarm, admin):
+    admin.read(UPGRADE)
     admin.follow("apt install")
     swarm.copy_home(f"{swarm.deb(swarm.newer)}/*.deb", "m1", "")
     swarm.install("m1", swarm.newer)
     wait_for("the managers know m1's new version", lambda: swarm.versions()["m1"] == swarm.newer, 90)
-    admin.follow("journalctl")
+    admin.follow()
     assert set(swarm.versions().values()) == {swarm.newer}
-    assert problems(swarm, "m1") == []
 
 
 def lose_the_database_s_server(swarm, admin, ca, chat):
+    admin.prepare(f"echo http://{HUB}:{CHAT_PORT}/hook | sudo shoal webhook set")
+    admin.read(BREAKS)
+    admin.follow("journalctl")
+    assert problems(swarm, "m1") == []
     move(admin, "m2")  # A slow restart of its daemon may have caused a failover.
     wait_placed(admin, "m2", r"m\d")
     swarm.switch_off("m2")
@@ -167,7 +190,7 @@ def lose_the_quorum(swarm, admin, ca):
 def copy_keys(swarm, node):
     """Gives a new server the two files that a rebuild needs, and none of the application's source."""
     for name in "backup-password", "s3.env":
-        swarm.copy_home(swarm.base / "home-m1/admin/guestbook" / name, node, name)
+        swarm.copy_home(swarm.base / "home-m1/admin" / name, node, name)
 
 
 def lose_everything(swarm, admin, ca):
@@ -217,62 +240,56 @@ def lose_the_manager_of_two(swarm, admin, ca):
 
 
 @pytest.mark.elections
-def test_six_commands_give_a_site_that_survives_its_database_s_server(make_cluster, tmp_path):
+def test_skipped_steps_can_be_added_later_and_the_site_survives_its_first_server(make_cluster, tmp_path):
     swarm = make_cluster(3, 0, formed=False, kind=Servers)
-    swarm.prepare()
-    for node in swarm.nodes:
-        swarm.install(node, swarm.version)
-    build_base_images(swarm, tmp_path)
-    (bucket := swarm.base / "s3").mkdir()
-    with DnsPebble(swarm) as ca, s3_server(swarm, bucket), cloud_firewall(swarm, closed_ports()):
-        (roots := swarm.base / "roots.pem").write_bytes(ca.root.read_bytes())
-        admin = Admin(swarm, {"CURL_CA_BUNDLE": str(roots)})
-        admin.prepare("cp -r /usr/share/shoal/examples/guestbook ~")
-        admin.log_in("m1", "/home/admin/guestbook")
-        for command, _, _ in admin.left:
-            if command.startswith("(umask"):  # .env, dns.env and s3.env
-                admin.prepare(command)
-        assert admin.prepare("grep -o 'shoal[.a-z]*' compose.yaml") == "shoal.http.host"
+    with providers(swarm, tmp_path) as (admin, ca):
+        admin.read(CLUSTER, "1. Start a swarm", NO_DOMAIN)
+        admin.read(APPLICATION, "Copy the example", "6. Deploy it")
+        admin.follow()
+        admin.check(f"curl -s --cacert ~/root.pem --resolve {NAME}:443:127.0.0.1 https://{NAME} | grep -o '<h1>.*'",
+                    "<h1>Hello</h1>\n")
+        assert ca.orders() == [], "the site has worked without a domain"
+        database = swarm.tasks("m1", "guestbook_db")[0]["ID"]
 
-        assert len(six_commands()) == 6
-        for command in six_commands():
-            admin.prepare(" ".join(["sudo", command, *(ca.flags if "proxy" in command else ())]))
+        admin.log_in("m1")
+        ca.cloudflare.add(NAME, "A", node_address("m1"))
+        admin.read(CLUSTER, OTHER_DNS)
+        admin.run_next("proxy enable", *ca.flags)
+        wait_https(admin)
+
+        admin.read(CLUSTER, "2. Add two servers", "3. Turn on HTTPS", "4. Turn on backups", "5. Turn on failover")
+        admin.run_next("node add")
         publish(admin, *swarm.nodes)
+        admin.run_next("proxy enable", *ca.flags)
+        admin.read(APPLICATION, LATER)
+        admin.follow()
+        admin.check("sudo shoal service ps --filter desired-state=running --format '{{.Node}}' guestbook_web | sort -u",
+                    "m1\nm2\nm3\n")
         wait_records(ca, *swarm.nodes)
-        admin.check("sudo shoal node impact", "...\nNo site would stay down.\n")
-        assert "until you act" not in admin.prepare("sudo shoal node impact")
-        admin.check("sudo shoal backup ls guestbook_db", "...\n... guestbook_db.1 ...\n")
-        assert admin.prepare("stat -c '%U %a' backup-password") == "admin 600"
+        assert swarm.tasks("m1", "guestbook_db")[0]["ID"] == database
+        check_protection(admin)
 
-        wait_for("HTTPS", lambda: admin.type(f"curl -sf https://{NAME}").returncode == 0, 180, every=0.5)
         admin.prepare(f"curl -sf --data 'body={ENTRY}' https://{NAME}")
         written = time.monotonic()
+        admin.check(f"curl -s --resolve {NAME}:443:{node_address('m2')} https://{NAME} | grep -o '{ENTRY}'", ENTRY)
         wait_for("a copy with the entry", lambda: slot(swarm)["StandbyAge"] / 1e9 < time.monotonic() - written - 2, 180,
                  every=0.5)
-        lost = admin.prepare("sudo shoal service data --format '{{.Node}}'")
-        left = [node for node in swarm.nodes if node != lost]
-        admin.log_in(left[0])
-        swarm.switch_off(lost)
-        wait_records(ca, *left)
+        admin.log_in("m2")
+        swarm.switch_off("m1")
+        wait_records(ca, "m2", "m3")
         entries(admin)
+        assert ca.orders() == [NAME]
 
 
 def test_the_guide_works_as_printed(make_cluster, tmp_path):
     swarm = make_cluster(8, 0, formed=False, kind=Servers)
-    swarm.prepare()
-    swarm.install("m1", swarm.version)
-    build_base_images(swarm, tmp_path)
-    shoal(swarm, "m1", "load", "--input", write_image("nginx:alpine", swarm.base / "nginx.tar", "sh", "-c", NGINX))
-    (bucket := swarm.base / "s3").mkdir()
-    with (DnsPebble(swarm) as ca, s3_server(swarm, bucket), chat_server(swarm) as chat,
-          cloud_firewall(swarm, closed_ports())):
-        (roots := swarm.base / "roots.pem").write_bytes(ca.root.read_bytes())
-        admin = Admin(swarm, {"CURL_CA_BUNDLE": str(roots)})
+    with providers(swarm, tmp_path) as (admin, ca), chat_server(swarm) as chat:
+        install(swarm, admin)
+        run_six_commands(admin, ca)
         with in_hub(swarm), Browser(tmp_path, {NAME: node_address("m1")}) as page:
-            install_and_deploy(admin, ca, page)
-            add_servers_and_update(swarm, admin, ca, page)
+            sign_and_update(swarm, admin, page)
         restore_and_move(admin)
-        watch_and_upgrade(swarm, admin)
+        upgrade(swarm, admin)
         lose_the_database_s_server(swarm, admin, ca, chat)
         lose_the_quorum(swarm, admin, ca)
         lose_everything(swarm, admin, ca)

@@ -8,8 +8,8 @@ from source import files
 
 INDEX = Path("docs/README.md")
 GUIDE = Path("docs/guide")
-GUIDE_PAGES = 8
-GUIDE_WORDS = 12_000
+GUIDE_PAGES = 5
+GUIDE_WORDS = 5_000
 
 
 def pages_of(root):

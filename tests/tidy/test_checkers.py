@@ -313,13 +313,13 @@ def test_documents(tmp_path):
 
 def test_a_long_guide_is_reported(tmp_path):
     write(tmp_path, "docs/generated.md", "<!-- Generated -->" + " word" * 90_000)
-    write(tmp_path, "docs/guide/0.md", "word " * 12_000)
+    write(tmp_path, "docs/guide/0.md", "word " * 5_000)
     write(tmp_path, "docs/other.md", "word " * 90_000)
     write(tmp_path, "docs/guide/1.md", "word")
-    one(manual.long_guide(tmp_path), "docs/guide has 12001 words")
-    for page in range(9):
+    one(manual.long_guide(tmp_path), "docs/guide has 5001 words")
+    for page in range(6):
         write(tmp_path, f"docs/guide/{page}.md", "word")
-    one(manual.long_guide(tmp_path), "9 pages")
+    one(manual.long_guide(tmp_path), "6 pages")
 
 
 def test_a_page_that_the_index_does_not_lead_to_is_reported(tmp_path):
