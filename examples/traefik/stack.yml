@@ -5,7 +5,7 @@
 #   curl --header 'Host: web.example' http://127.0.0.1
 #
 # Traefik learns of new and stopped tasks only when it polls the API. Each application shows one way to
-# bridge that gap; docs/deploying/updates.md explains them.
+# bridge that gap; docs/reference/services.md explains them.
 
 x-application: &application
   image: ${APP_IMAGE:-nginx:alpine}

@@ -491,7 +491,7 @@ b' 'a\b' "$(printf '\377\001')" "$(printf %0255d 0)" sub.a sub-a sub0 whole/file
 rm -r /replaced /merged/gone
 fill /new/nested; fill /replaced; fill /merged
 """
-# COPY --link shares its files with the cache, so their link counts vary; see docs/building/cache.md.
+# COPY --link shares its files with the cache, so their link counts vary; see docs/reference/build-cache.md.
 DESCRIBE = r"""
 find /new /replaced /merged /linked -exec stat -c '%n|%F|%a|%u:%g|%t,%T|%y' {} + | sort
 find /new /replaced /merged /linked ! -path '/linked/dir/*' -exec stat -c '%n|%h' {} + | sort

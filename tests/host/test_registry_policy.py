@@ -1,5 +1,5 @@
 """
-Endpoints, TLS settings, credentials, proxies and retries, as docs/deploying/registries.md describes them.
+Endpoints, TLS settings, credentials, proxies and retries, as docs/reference/images.md describes them.
 """
 
 import json
