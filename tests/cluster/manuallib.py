@@ -6,6 +6,7 @@ which "..." stands for anything. IDs, addresses and times may differ. Commands t
 here; HOST_COMMANDS says where other tests run them.
 """
 
+import contextlib
 import os
 import re
 import shutil
@@ -51,7 +52,7 @@ HOST_COMMANDS = {
 }
 
 # These commands change nothing, so they are repeated until the swarm has reached the state that the page shows.
-QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?"
+QUERY = re.compile(r"curl |(sudo )?(deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?"
                    r"(ls|ps|logs|services|data|status|stats|history|impact|dns$)\b")
 
 VARYING = [
@@ -78,10 +79,13 @@ def blocks(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.M | re.S)
 
 
-def steps(page):
+def commands_of(block):
     """Returns (command, expected output) pairs. A command continues after a backslash or a pipe."""
-    return [step for block in blocks(page, "console")
-            for step in re.findall(r"^\$ ((?:.*[\\|]\n)*.*)\n((?:(?!\$ ).*\n)*)", block, re.M)]
+    return re.findall(r"^\$ ((?:.*[\\|]\n)*.*)\n((?:(?!\$ ).*\n)*)", block, re.M)
+
+
+def steps(page):
+    return [step for block in blocks(page, "console") for step in commands_of(block)]
 
 
 def normalized(text):
@@ -151,15 +155,21 @@ class Reader:
                 self.check(command, expected)
 
 
-@pytest.fixture
-def reader():
+@contextlib.contextmanager
+def reader_home():
     skip_unless_possible()
     base = Path(tempfile.mkdtemp(prefix="shoal-manual-", dir="/var/tmp"))
     try:
-        yield Reader(base)
+        yield base
     finally:
         subprocess.run([TOOL, "--dir", base / "c", "down"], capture_output=True, timeout=300, check=False)
         shutil.rmtree(base)
+
+
+@pytest.fixture
+def reader():
+    with reader_home() as base:
+        yield Reader(base)
 
 
 @pytest.fixture
