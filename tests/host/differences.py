@@ -1,9 +1,9 @@
-"""The permitted differences from dockerd. The manual's page is the only list of them."""
+"""The permitted differences from dockerd. differences.md lists them."""
 
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/reference/docker-differences.md"
+PAGE = Path(__file__).with_suffix(".md")
 
 
 def permitted(section):
