@@ -1,5 +1,5 @@
 # A login with OpenID Connect in front of an application, by oauth2-proxy.
-# docs/networking/proxy-options.md has the steps.
+# docs/reference/proxy.md has the steps.
 
 services:
   login:

@@ -44,7 +44,7 @@ def fetch(swarm, port, path):
 
 def test_prometheus(swarm, tasks, tmp_path):
     """The job `published` is the one in the manual. The other two are not scraped, so that no packet goes astray."""
-    manual = re.search(r"```yaml\n(.*?)```", (TOP / "docs/networking/ingress.md").read_text(), re.S)[1]
+    manual = re.search(r"```yaml\n(.*?)```", (TOP / "docs/reference/published-ports.md").read_text(), re.S)[1]
     plain = "".join(f"- {{job_name: {role}, dockerswarm_sd_configs: [{{host: 'unix:///var/run/docker.sock', role: "
                     f"{role}}}], relabel_configs: [{{action: drop}}]}}\n" for role in ("tasks", "services"))
     jobs = (manual + plain).replace("/var/run/docker.sock", str(swarm.socket("m1")))

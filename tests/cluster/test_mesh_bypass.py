@@ -15,7 +15,7 @@ from waiting import wait_for
 
 pytestmark = pytest.mark.slow
 PORT = 8080
-SOURCE_PORTS = range(49152, 49216)  # as in docs/networking/firewalls.md
+SOURCE_PORTS = range(49152, 49216)  # as in docs/reference/firewalls.md
 ETH_P_IP, ETH_P_ALL = 0x0800, 3
 SO_RCVBUFFORCE = 33
 EXPERIMENTAL = 253  # an IP protocol number (RFC 3692)
