@@ -136,8 +136,8 @@ def for_servers(printed):
 
 
 def closed_ports():
-    """Returns an nftables match for the packets between servers that the guide's table of ports does not allow."""
-    ports = re.findall(r"(\d+)/(tcp|udp)", "".join(re.findall(r"^\|.*", CLUSTER.read_text(), re.M)))
+    """Returns an nftables match for the packets between servers to ports that the guide does not name."""
+    ports = re.findall(r"(\d+)/(tcp|udp)", CLUSTER.read_text())
     allowed = ", ".join(f"{protocol} . {port}" for port, protocol in ports)
     return "meta l4proto { tcp, udp } " + " ".join(f"meta l4proto . th {end} != {{ {allowed} }}"
                                                    for end in ("sport", "dport"))

@@ -86,8 +86,8 @@ def wait_https(admin):
 def install(swarm, admin):
     load_nginx(swarm, "m1")
     admin.prepare(f'git init --quiet origin; mkdir myapp; echo "{OWN_FILE}" >myapp/compose.yaml')
-    admin.read(INSTALL)
     admin.read(INSTALLATION, *OPTIONS)
+    admin.read(INSTALL)
     admin.follow()
     assert admin.prepare("findmnt --noheadings --output FSTYPE /var/lib/shoal") == "xfs"
     admin.log_in("m1")
