@@ -10,13 +10,12 @@ import http.server
 import re
 import shutil
 import threading
-from types import SimpleNamespace
 
 import outside
 import pytest
 from cloudflarelib import TOKEN
 from dnslib import CLOUDFLARE_URL
-from manuallib import HOST_COMMANDS, Reader, steps
+from manuallib import HOST_COMMANDS, Reader, commands_of
 from provisionlib import ARCH, SSHD, Hosts
 from registrylib import listen_in
 from sampleimage import write_image
@@ -118,7 +117,8 @@ def section_steps(page, *titles):
     """Returns the steps under these headings of a page. Without titles, returns all steps but those of VARIANTS."""
     sections = dict(re.findall(r"^##+ ([^\n]*)\n(.*?)(?=^##|\Z)", page.read_text(), re.M | re.S))
     return [step for title in titles or [title for title in sections if title not in VARIANTS]
-            for step in steps(SimpleNamespace(read_text=lambda title=title: sections[title]))]
+            for block in re.findall(r"^```console\n(.*?)^```$", sections[title], re.M | re.S)
+            for step in commands_of(block)]
 
 
 def for_servers(printed):
