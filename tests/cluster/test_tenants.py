@@ -1,5 +1,5 @@
 """
-What each tenant of a swarm can do to each other one, when it is set up as in docs/operating/teams.md.
+What each tenant of a swarm can do to each other one, when it is set up as in docs/reference/permissions.md.
 
 A probe returns whether the first tenant reaches something of the second. Each probe also runs with the same tenant on
 both sides, where it must succeed, so that a broken probe cannot pass as isolation.
