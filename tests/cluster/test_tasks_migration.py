@@ -21,9 +21,9 @@ from waiting import wait_for
 
 pytestmark = [pytest.mark.swarm(1, 1), pytest.mark.slow]
 
-VOLUMES = TOP / "docs/deploying/volumes.md"
-COMPOSE = TOP / "docs/migrating-from-compose.md"
-MIGRATING = TOP / "docs/migrating-from-swarm.md"
+VOLUMES = TOP / "docs/reference/volumes.md"
+COMPOSE = TOP / "docs/tasks/migrate-from-compose.md"
+MIGRATING = TOP / "docs/tasks/migrate-from-swarm.md"
 reader, host = manuallib.reader, manuallib.host
 LIST = "cd /uploads; find . | sort | xargs stat -c '%n %u:%g %a %h'; cat photos/a"
 
@@ -65,12 +65,12 @@ def test_a_directory_fills_a_volume_before_and_after_the_first_start(swarm, mend
     laptop.prepare("rm uploads/soft; echo new >uploads/photos/a")
     for command, shown in later:
         if "--node" in command:
-            refused = laptop.type(command.replace("--node node2", ""))
+            refused = laptop.type(command.replace("--node server2", ""))
             assert refused.returncode == 1 and "keeps it on node w1; add --node w1" in refused.stdout, refused.stdout
             assert not swarm.get("m1", "/volumes")["Volumes"]
-            cut = laptop.type(command.replace("node2", "w1").replace("|", "| head -c 1024 |"))
+            cut = laptop.type(command.replace("server2", "w1").replace("|", "| head -c 1024 |"))
             assert cut.returncode == 1 and "ends too early" in cut.stdout, cut.stdout
-        laptop.check(command.replace("node2", "w1"), shown)
+        laptop.check(command.replace("server2", "w1"), shown)
     assert_arrived()
     shoal(swarm, "m1", "stack", "rm", "shop")
     wait_for("the volume is removed", lambda: not swarm.ask("w1", "DELETE", "/volumes/shop_uploads"))
@@ -146,5 +146,6 @@ def test_migrating_from_swarm(host):
     write = "docker exec $(docker ps --quiet) sh -c 'echo Welcome to the shop >/var/www/index.html'"
     wait_for("Docker's task", lambda: host.type(write).returncode == 0, 90, every=0.5,
              show=lambda: host.type("docker service ps --no-trunc shop_web").stdout)
-    host.follow(page)
+    for command, shown in steps(page):
+        host.check(command, shown.replace("server1", "node1"))
     assert host.prepare("shoal exec shop_web.1 cat /run/secrets/db_password /site_config") == "s3creta\nb"
