@@ -124,3 +124,9 @@ def volume_path(swarm, node, volume):
 def snapshots(swarm, node, *argv):
     listing = ok(swarm, node, "backup", "ls", "--no-trunc", "--format=json", *argv)
     return [json.loads(line) for line in listing.splitlines()]
+
+
+def wait_retention(swarm):
+    """Waits for the retention that follows the latest backup. `backup cp` can fail while it rewrites the index."""
+    ended = max(slot.get("Backup", {}).get("EndedAt", "") for slot in swarm.get("m1", "/slots?consistent=1"))[:23]
+    wait_for("the retention", lambda: swarm.get("m1", "/backup")["Prune"].get("SucceededAt", "")[:23] > ended, LONG_S)

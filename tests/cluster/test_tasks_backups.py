@@ -9,6 +9,7 @@ import shlex
 import pytest
 import tasklib
 from manuallib import blocks, steps
+from repositorylib import wait_retention
 from swarmlib import TOOL, TOP
 from waiting import wait_for
 
@@ -68,13 +69,15 @@ def test_back_up_and_restore(task):
     assert sum_of_orders(task) == 500500
 
     task.prepare(f"shoal exec shop_web rm {UPLOAD}")
+    wait_retention(swarm)
     task.follow("stack deploy staging")
     assert task.prepare("cat invoice.pdf") == "paid"
     assert task.prepare(f"shoal exec shop_web sh -c 'cat {UPLOAD}; stat -c %u {UPLOAD}'") == "paid\n33"
 
     plain_restic, = (block for block in blocks(REFERENCE / "repositories.md", "sh") if "restic --repo" in block)
     plain_restic = task.localized(plain_restic).replace("SWARM_ID", swarm.get("m1", "/swarm")["ID"])
-    task.prepare(f"{plain_restic}test -s out/volumes/shop_data/_data/PG_VERSION")
+    wait_for("restic, which a check can lock out", lambda: task.type(plain_restic).returncode == 0, 120, every=1)
+    task.prepare("test -s out/volumes/shop_data/_data/PG_VERSION")
 
     on_manager, task.enter = task.enter, [str(TOOL), "--dir", str(swarm.dir), "in", "w1"]
     rebuilt = task.prepare(f"shoal backup rebuild --repository {repository} --password-file ~/backup-password")

@@ -4,7 +4,7 @@ import outside
 import pytest
 import tasklib
 from proxylib import fetch, wait_served
-from repositorylib import snapshots
+from repositorylib import snapshots, wait_retention
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers]
@@ -85,6 +85,8 @@ def test_dump_a_database(task):
     assert_site(swarm, 1000, 17)
 
     sql(task, "INSERT INTO orders VALUES (1001)")
+    task.run_next("backup run")
+    wait_retention(swarm)
     task.run_next("backup cp")
     sql(task, "DROP TABLE orders")
     task.prepare(importing.replace("shop.dump", "nightly.dump"))
