@@ -1,7 +1,7 @@
 """
 Every route with every kind of caller, on a real daemon.
 
-The table below is written from the manual (docs/reference/access.md), not derived from api/routes.c. The requests
+The table below is written from the documentation (api/access/README.md), not derived from api/routes.c. The requests
 name objects that do not exist and have malformed bodies, so that those which are admitted change nothing.
 """
 
