@@ -34,7 +34,7 @@ OFFLINE = TOP / "docs/tasks/install-without-internet.md"
 OTHER_DNS, NO_DOMAIN, LATER = VARIANTS = (
     "With another DNS provider", "Without a domain", "If you add a skipped step later")
 # The sections of INSTALLATION that the guide's first server follows too.
-OPTIONS = "Use a separate disk", "Check a host", "Run shoal without sudo", "Use the docker command"
+OPTIONS = "Use a separate disk", "Run shoal without sudo", "Use the docker command"
 CHAT_PORT = 8065
 PATH = "/opt/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"
 
