@@ -8,16 +8,15 @@ import collections
 import json
 import platform
 import re
-from pathlib import Path
 
 import needs
 import pytest
 import scopelib
+from composekeys import row_of, schema_paths
 from enginelib import IMAGE
-from referencelib import needs_yaml, yaml
+from referencelib import needs_yaml
 
 pytestmark = [*needs.ENGINE, needs_yaml, pytest.mark.slow]
-KEYS = Path(__file__).parents[1] / "unit/model/compose_keys.txt"
 MOUNTS = ["volume", "bind", "tmpfs", "image"]
 FILES = {"a.env": "A=1\n", "b.env": "B='2'\n", "value.txt": "other", "other.yaml": "services: {t: {tty: true}}",
          "common.yaml": "services: {t: {init: false}, u: {tty: true}}",
@@ -76,6 +75,7 @@ WITHOUT_EFFECT = {
     "services.a.pull_refresh_after": "each deployment resolves the tag again",
     "services.a.(attach|develop.*)": "it concerns only a command of Compose",
 }
+EFFECTIVE_ELSEWHERE = {"name", "services.a.depends_on.n.restart", "services.a.env_file.required"}
 
 # The keys for which a warning is enough.
 WARNED = {
@@ -111,14 +111,8 @@ def base_file(directory):
 
 
 def leaves():
-    """Returns the path of each key that has no keys below it. A 0 stands for the item of a list."""
-    paths = []
-    for line in KEYS.read_text().splitlines():
-        node, path = yaml.safe_load(line), ()
-        while node is not None:
-            step = 0 if isinstance(node, list) else next(iter(node))
-            node, path = node[step], (*path, step)
-        paths.append(path)
+    """Returns the path of each key that has no keys below it."""
+    paths = schema_paths()
     return [path for path in paths if not any(other[:len(path)] == path != other for other in paths)]
 
 
@@ -268,3 +262,7 @@ def test_a_changed_key_is_applied_or_refused(caller, tmp_path, variant):
     print(variant, dict(collections.Counter(result.split(":")[0] for result in outcomes.values())))
     faults = [f"{key}: {result}" for key, result in outcomes.items() if result not in permitted(variant, key)]
     assert not faults, "\n".join(faults)
+    if variant == "plain":
+        ignored = {key for key, result in outcomes.items() if result == "ignored" and "misspelt" not in key}
+        documented = {name_of(path) for path in leaves() if row_of(path)[1] == "Ignored"}
+        assert ignored == documented | EFFECTIVE_ELSEWHERE, "docs/reference/compose.md lists other keys as ignored"
