@@ -359,6 +359,7 @@ chown postgres: $PGDATA
 chmod 700 $PGDATA
 if [ ! -e $PGDATA/PG_VERSION ]; then
     echo "$POSTGRES_PASSWORD" >/tmp/password
+    [ -z "$POSTGRES_PASSWORD_FILE" ] || cp "$POSTGRES_PASSWORD_FILE" /tmp/password
     su -p postgres -c "/usr/local/bin/initdb --auth=trust --no-sync --locale=C --pwfile=/tmp/password &&
         echo 'CREATE DATABASE $POSTGRES_DB' | /usr/local/bin/postgres --single postgres"
     echo 'host all all all scram-sha-256' >>$PGDATA/pg_hba.conf

@@ -1,4 +1,4 @@
-"""Runs the five commands of docs/deploying/ci.md as they are printed, on a manager and on another host."""
+"""Runs the commands and the workflow of docs/tasks/deploy-from-ci.md as they are printed, on a manager and on another host."""
 
 import json
 
@@ -7,7 +7,7 @@ import pytest
 from swarmlib import TOOL, TOP
 from waiting import wait_for
 
-PAGE = TOP / "docs/deploying/ci.md"
+PAGE = TOP / "docs/tasks/deploy-from-ci.md"
 reader = manuallib.reader
 
 # Restarts m1's daemon with the page's settings in place of the socket and file that deploy/cluster gives it.
@@ -25,17 +25,19 @@ done
 
 
 @pytest.mark.docker_cli(26)
-def test_a_job_deploys_its_stack_in_five_commands(reader):
-    restart, create, pack, unpack, deploy = manuallib.steps(PAGE)
+def test_a_job_deploys_its_stack_and_nothing_else(reader):
+    restart, create, pack, curl = manuallib.steps(PAGE)
+    compose, workflow = manuallib.blocks(PAGE, "yaml")
+    step = pytest.importorskip("yaml").safe_load(workflow)["jobs"]["deploy"]["steps"][-1]
     (reader.checkout / "daemon.json").write_text(manuallib.blocks(PAGE, "json")[0])
     (reader.checkout / "restart").write_text(SYSTEMCTL)
     reader.script("build/bin/systemctl", "exec bash restart")
     job = reader.checkout / "job"
     job.mkdir()
-    (job / "stack.yml").write_text(manuallib.blocks(PAGE, "yaml")[0])
+    (job / "compose.yaml").write_text(compose)
     reader.prepare("""
         deploy/cluster up --managers 1 --workers 1
-        deploy/mkimage shop/web:1 web.tar sh -c 'trap exit TERM; httpd -f -h /var/www & wait'
+        deploy/mkimage acme/shop:4f2a91c0 web.tar sh -c 'trap exit TERM; httpd -f -h /var/www & wait'
         deploy/cluster load web.tar
         deploy/cluster in m1 sh -ec "mount -t tmpfs run /run; mkdir /run/shoal" """)
     address = reader.prepare("deploy/cluster in m1 shoal info --format '{{.Swarm.NodeAddr}}'")
@@ -49,15 +51,18 @@ def test_a_job_deploys_its_stack_in_five_commands(reader):
     reader.check(*pack)
     secret = reader.prepare(pack[0])
 
-    reader.enter = [str(TOOL), "in", "w1", "env", "-i", f"PATH={reader.env['PATH']}", f"SHOAL_CI={secret}"]
-    reader.check(f"cd job\n{unpack[0]}", unpack[1])
-    deployed = reader.prepare(f"cd job\n{deploy[0]}")
-    assert manuallib.matches("...\n" + deploy[1].replace("\n", "\n...\n", 1), deployed), deployed
+    context = {"${{ secrets.SHOAL_CI }}": secret, "${{ github.sha }}": "4f2a91c0"}
+    reader.enter = [str(TOOL), "in", "w1", "env", "-i", f"PATH={reader.env['PATH']}",
+                    *(f"{name}={context.get(value, value)}" for name, value in step["env"].items())]
+    deployed = reader.prepare(f"cd job\n{step['run']}")
+    assert manuallib.matches("...\n" + manuallib.blocks(PAGE, "text")[0].replace("\n", "\n...\n", 1), deployed), deployed
     wait_for("the published port", lambda: reader.type(f"curl -s --max-time 2 {address}:8080").returncode == 0)
+    reader.check(f"cd job\n{curl[0]}", curl[1])
+    reader.prepare("cd job\nshoal stack deploy --detach shop")
 
-    with (job / "stack.yml").open("a") as stack:
+    with (job / "compose.yaml").open("a") as stack:
         stack.write("    volumes: [/etc:/host]\n")
-    refused = reader.type(f"cd job\n{deploy[0]}")
+    refused = reader.type(f"cd job\n{step['run']}")
     assert refused.returncode and "Mounts" in refused.stdout and "bind=/etc" in refused.stdout, refused.stdout
 
     reader.enter = on_manager

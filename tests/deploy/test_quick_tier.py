@@ -72,7 +72,7 @@ FEATURES = {
     "OIDC": "host/test_oidc.py::test_a_job_gets_a_scoped_token_that_ends_with_its_rule",
     "tokens": "cluster/test_tokens.py::test_revocation_closes_streams_on_every_manager",
     "roles": "host/test_route_roles.py::test_every_route",
-    "stacks and grants": "cluster/test_ci_page.py::test_a_job_deploys_its_stack_in_five_commands",
+    "stacks and grants": "cluster/test_ci_page.py::test_a_job_deploys_its_stack_and_nothing_else",
     "the audit log": "cluster/test_audit.py::test_records_of_writes_survive_the_leader",
     "the audit stream": "host/test_audit_stream.py::test_records_wait_for_the_syslog_receiver",
     "changing secrets": "host/test_secret_rotation.py::test_deploying_again_rolls_and_a_rollback_restores",
