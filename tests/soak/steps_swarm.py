@@ -7,7 +7,7 @@ import socket
 from fakeregistry import MANIFEST, layer_tar
 from followlib import NEVER, compose, served
 from proxylib import fetch, wait_served
-from repositorylib import Repository
+from repositorylib import Repository, snapshots
 from soaklib import LONG_LIVED, PREFIX, SECOND, SITE, WAIT_S, eventually, step
 from swarmimages import REPOSITORY
 from swarmlib import IMAGE
@@ -167,7 +167,7 @@ def jobs(swarm):
 def placement(swarm):
     scaled = swarm.create_service(labels={"shoal.autoscale.max": "2", "shoal.autoscale.memory": "1k"})
     reserved = {"Reservations": {"GenericResources": [{"DiscreteResourceSpec": {"Kind": "SSD", "Value": 1}}]}}
-    sticky = swarm.create_service(on="w1", labels={"shoal.placement.sticky": "true"}, task={"Resources": reserved},
+    sticky = swarm.create_service(on="w1", task={"Resources": reserved},
                                   Labels={"shoal.devices": "/dev/zero:/dev/disk"},
                                   Mounts=[{"Type": "volume", "Source": swarm.name(), "Target": "/data"}])
     swarm.wait_tasks(sticky, 1)
@@ -184,16 +184,17 @@ def data(swarm):
     name = swarm.name()
     (swarm.base / name).mkdir()
     Repository(swarm.base / name).create().enable(swarm)
+    swarm.shoal("m1", "swarm", "update", "--standby", "1s", "--standby-failover", "auto")
     stable = [f"node.hostname!={node}" for node in swarm.nodes if node not in LONG_LIVED]
     swarm.create_service(name, {"Replicated": {"Replicas": 1}}, "date >/data/started; exec sleep 1000000",
-                         labels={"shoal.backup": "0 0 1 1 *", "shoal.standby": "1s", "shoal.standby.failover": "auto"},
                          task={"Placement": {"Constraints": stable}},
                          Mounts=[{"Type": "volume", "Source": name, "Target": "/data"}])
     swarm.wait_tasks(name, 1)
+    eventually("a backup without a label", lambda: snapshots(swarm, "m1", name), show=slot)
     for command in ("backup run", "backup restore", "service move", "service failover --force --yes"):
         eventually("a standby copy", lambda: slot().get("Standby", {}).get("TakenAt"), show=slot)
         swarm.shoal("m1", *command.split(), name)
-    swarm.update("m1", f"/services/{name}", {"Labels": {"shoal.placement.sticky": "true"}})
+    swarm.shoal("m1", "swarm", "update", "--standby", "off", "--standby-failover", "manual")
     eventually("the end of the standby", lambda: not {"Standby", "Leftovers"} & set(slot()), show=slot)
     swarm.shoal("m1", "backup", "disable")
 
