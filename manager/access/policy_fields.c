@@ -3,7 +3,7 @@
  *
  * The check follows the field tables, so a field that is added to one is denied until it gets a row
  * here. Before you add a row, ask whether any value of the field reaches the host or another stack.
- * If so, give it a check and describe it in docs/operating/permissions.md. Empty fields are not
+ * If so, give it a check and describe it in docs/reference/permissions.md. Empty fields are not
  * checked, so ask the same about the field's default; README.md lists the defaults that matter.
  */
 #include <stdio.h>

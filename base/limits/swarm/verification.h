@@ -1,5 +1,5 @@
 /*
- * Limits of the verification of backups (docs/deploying/backup-verification.md).
+ * Limits of the verification of backups (docs/reference/backups.md).
  */
 #pragma once
 

@@ -2,7 +2,7 @@
  * Grants: the named exceptions of a token that is limited to stacks.
  *
  * A grant is "NAME" or "NAME=VALUE", such as "exec", "publish=8000-8100" or "network=proxy".
- * docs/operating/permissions.md says what each one permits.
+ * docs/reference/permissions.md says what each one permits.
  */
 #pragma once
 

@@ -14,7 +14,7 @@
  * 4. Define a struct log_sink in a new file in runtime/logging, and list it in forwarder.c there.
  *    Queueing, reconnecting, TLS and the cache need no further code.
  * 5. Add cases to tests/unit/model/test_log_driver.c and tests/host/test_log_drivers.py, and the
- *    options to docs/deploying/log-drivers.md.
+ *    options to docs/reference/logs.md.
  */
 #pragma once
 
