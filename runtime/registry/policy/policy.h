@@ -2,7 +2,7 @@
  * The policy for endpoints, credentials and retries.
  *
  * Every request to a registry is decided here, whether it belongs to a pull, push, login,
- * inspection or build. Nothing here does I/O. docs/reference/images.md has the same rules as
+ * inspection or build. Nothing here does I/O. README.md has the same rules as
  * tables.
  *
  * An operation is one pull, push, login or inspection. An endpoint is the registry or one of its
