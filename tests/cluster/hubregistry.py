@@ -22,15 +22,15 @@ BASIC = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 
 
 class Registry:
-    """A docker-registry in the hub, which requires a login."""
+    """A docker-registry in the hub, which requires a login. With `tls`, push() does not work."""
 
-    def __init__(self, swarm, root):
+    def __init__(self, swarm, root, **tls):
         self.swarm, self.root = swarm, root
         self.layer = layer_tar("busybox", Path(shutil.which("busybox")).read_bytes())
         (root / "htpasswd").write_text(HTPASSWD)
         (root / "config.json").write_text(json.dumps({"auths": {REGISTRY: {"auth": BASIC}}}))
         (root / "config.yml").write_text(json.dumps({
-            "version": 0.1, "log": {"level": "error"}, "http": {"addr": REGISTRY},
+            "version": 0.1, "log": {"level": "error"}, "http": {"addr": REGISTRY, **tls},
             "storage": {"filesystem": {"rootdirectory": str(root / "data")}},
             "auth": {"htpasswd": {"realm": "test", "path": str(root / "htpasswd")}}}))
         with open(root / "log", "wb") as log:
@@ -82,10 +82,10 @@ class Registry:
 
 
 @contextlib.contextmanager
-def serving(swarm, root):
-    made = Registry(swarm, root)
+def serving(swarm, root, **tls):
+    made = Registry(swarm, root, **tls)
     try:
-        wait_for("the registry listens", lambda: made.request("GET", "/v2/"), passing=(OSError,))
+        wait_for("the registry listens", lambda: dial(host(swarm, "hub"), HUB, PORT), passing=(OSError,)).close()
         yield made
     finally:
         made.process.terminate()

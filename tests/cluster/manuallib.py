@@ -53,7 +53,7 @@ HOST_COMMANDS = {
 
 # These commands change nothing, so they are repeated until the swarm has reached the state that the page shows.
 QUERY = re.compile(r"curl |(sudo )?(deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?"
-                   r"(ls|ps|logs|services|data|status|stats|history|impact|dns$)\b")
+                   r"(ls|ps|logs|services|data|status|stats|history|impact|autoscale|dns$)\b")
 
 VARYING = [
     (r"\+git\d{14}(\.[0-9a-z]+)+", ""),  # the build's part of a version

@@ -98,7 +98,7 @@ def ask(*where, size=1, **how):
 
 
 @contextlib.contextmanager
-def requesting(*places):
+def requesting(*places, send=ask):
     """Keeps sending requests to each place during the block, and fails if any of them has failed."""
     done, answers, failures = threading.Event(), [], []
 
@@ -106,7 +106,7 @@ def requesting(*places):
         while not done.wait(0.01):  # timing: the pause between two requests
             for place in places:
                 try:
-                    answers.append(ask(*place).task)
+                    answers.append(send(*place))
                 except Exception as error:  # the main thread reports it
                     failures.append(error)
 
