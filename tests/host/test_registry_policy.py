@@ -1,5 +1,5 @@
 """
-Endpoints, TLS settings, credentials, proxies and retries, as docs/reference/images.md describes them.
+Endpoints, TLS settings, credentials, proxies and retries, as runtime/registry/policy/README.md describes them.
 """
 
 import json
