@@ -35,9 +35,14 @@ NGINX_FILES = {
 }
 
 
-def nginx(path):
-    archive = outside.root_archive(path, [outside.debian_program("nginx-light", "/usr/sbin/nginx")], files=NGINX_FILES)
+def nginx(path, files=NGINX_FILES):
+    archive = outside.root_archive(path, [outside.debian_program("nginx-light", "/usr/sbin/nginx")], files=files)
     return archive, 'CMD ["nginx", "-g", "daemon off;"]', "EXPOSE 80", "STOPSIGNAL SIGQUIT"
+
+
+def whoami(path):
+    server = 'server { listen 80; return 200 "Hostname: $hostname\\n$request\\n"; }\n'
+    return nginx(path, {**NGINX_FILES, "etc/nginx/conf.d/default.conf": server})
 
 
 def redis(path):
@@ -53,7 +58,8 @@ def postgres(major):
 
 # For an image's name, with or without its tag: a function that writes a root file system, and returns the archive and
 # the Dockerfile instructions of the image. Any other image is BusyBox.
-IMAGES = {"nginx": nginx, "redis": redis, "postgres:15": postgres(15), "postgres:17": postgres(17)}
+IMAGES = {"nginx": nginx, "redis": redis, "postgres:15": postgres(15), "postgres:17": postgres(17),
+          "traefik/whoami": whoami}
 
 
 def page_steps(page):
