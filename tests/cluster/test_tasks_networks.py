@@ -98,6 +98,7 @@ def test_publish_a_port(task, tmp_path):
 
     def reachable(client, address, port):
         try:
+            # timing: expected to expire for a closed port; the test waits for open ones
             dial(host(swarm, client), address, port, seconds=3).close()
         except OSError:
             return False
