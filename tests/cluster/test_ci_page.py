@@ -1,4 +1,4 @@
-"""Runs the commands and the workflow of docs/tasks/deploy-from-ci.md as they are printed, on a manager and on another host."""
+"""Runs the commands and the workflow of docs/tasks/deploy-from-ci.md as they are printed, on two hosts."""
 
 import json
 
@@ -55,7 +55,8 @@ def test_a_job_deploys_its_stack_and_nothing_else(reader):
     reader.enter = [str(TOOL), "in", "w1", "env", "-i", f"PATH={reader.env['PATH']}",
                     *(f"{name}={context.get(value, value)}" for name, value in step["env"].items())]
     deployed = reader.prepare(f"cd job\n{step['run']}")
-    assert manuallib.matches("...\n" + manuallib.blocks(PAGE, "text")[0].replace("\n", "\n...\n", 1), deployed), deployed
+    log, = manuallib.blocks(PAGE, "text")
+    assert manuallib.matches("...\n" + log.replace("\n", "\n...\n", 1), deployed), deployed
     wait_for("the published port", lambda: reader.type(f"curl -s --max-time 2 {address}:8080").returncode == 0)
     reader.check(f"cd job\n{curl[0]}", curl[1])
     reader.prepare("cd job\nshoal stack deploy --detach shop")

@@ -61,7 +61,8 @@ def verdict(swarm, tmp_path):
         if "build" in path:  # which only a deployment reads; the invalid key stops that
             file, command = {**file, "networks": "invalid"}, ["deploy", "--build"]
         done = subprocess.run([SHOAL, "-H", f"unix://{swarm.sock}", "stack", *command, "--resolve-image=never", "-c-",
-                               "keys"], input=json.dumps(file), cwd=tmp_path, capture_output=True, text=True, timeout=60)
+                               "keys"], input=json.dumps(file), cwd=tmp_path, capture_output=True, text=True,
+                              timeout=60)
         if re.search(rf"\b{path[-1]} is not (supported|implemented)", done.stderr, re.I):
             return "Refused"
         return "unknown" if "unknown key" in done.stderr else "accepted"
