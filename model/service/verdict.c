@@ -533,6 +533,21 @@ static enum verdict_result verdict_of_deadline(struct verdict *v, const struct v
 					     : ""));
 }
 
+/* Returns whether the allocator, which runs after the change, has applied the service's ports. */
+static bool verdict_has_ports(const struct service *s)
+{
+	const struct endpoint_spec *wanted = s->spec.endpoint;
+
+	if (s->endpoint.ports.n != (wanted ? wanted->ports.n : 0))
+		return false;
+	for (size_t i = 0; i < s->endpoint.ports.n; i++)
+		if (i >= s->endpoint.spec.ports.n ||
+		    !table_equal(&port_config_table, &s->endpoint.spec.ports.v[i],
+				 &wanted->ports.v[i]))
+			return false;
+	return true;
+}
+
 bool verdict_is_exempt(const struct verdict *v, const struct service *s)
 {
 	return v->idle && !s->job &&
@@ -572,5 +587,7 @@ enum verdict_result verdict_take(struct verdict *v, const struct verdict_input *
 		result = verdict_of_deployment(v, s);
 	else
 		result = verdict_of_tasks(v, in);
+	if (result == VERDICT_SUCCEEDED && v->kind != VERDICT_OF_SCALING && !verdict_has_ports(s))
+		result = VERDICT_WAIT;
 	return result == VERDICT_WAIT ? verdict_of_deadline(v, in) : result;
 }

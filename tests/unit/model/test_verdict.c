@@ -147,6 +147,27 @@ static void scaling_ignores_updates_but_not_other_scaling(void **state)
 	assert_int_equal(after(1), VERDICT_SUPERSEDED);
 }
 
+static void a_change_of_ports_succeeds_only_when_they_are_allocated(void **state)
+{
+	struct port_config before = {.target = 80, .published = 8080};
+	struct port_config wanted = {.target = 80, .published = 8081};
+	struct endpoint_spec spec = {.ports = {.v = &wanted, .n = 1}};
+	struct endpoint *has = &rig.s.endpoint;
+
+	for (size_t had = 0; had < 2; had++) {
+		rig_up();
+		has->ports.v = has->spec.ports.v = &before;
+		has->ports.n = has->spec.ports.n = had;
+		rig.s.spec.endpoint = &spec;
+		change();
+		deployment(DEPLOYMENT_SUCCEEDED, 11, 10);
+		assert_int_equal(after(1), VERDICT_WAIT);
+		has->ports.v = has->spec.ports.v = &wanted;
+		has->ports.n = has->spec.ports.n = 1;
+		assert_int_equal(after(1), VERDICT_SUCCEEDED);
+	}
+}
+
 static void restarts_are_neither_progress_nor_stability(void **state)
 {
 	rig_up();
@@ -296,6 +317,7 @@ int main(void)
 		TEST(the_success_of_a_later_change_does_not_count),
 		TEST(a_moved_tag_belongs_to_the_change_that_checked_it),
 		TEST(scaling_ignores_updates_but_not_other_scaling),
+		TEST(a_change_of_ports_succeeds_only_when_they_are_allocated),
 		TEST(restarts_are_neither_progress_nor_stability),
 		TEST(a_task_is_monitored_for_the_rest_of_its_period),
 		TEST(a_state_from_before_the_change_decides_nothing),
