@@ -17,6 +17,7 @@ struct restic_op_info {
 	bool identifies; /* the repository's ID is checked first; the cache would be too late */
 	bool uncached;   /* it always runs as with `no_cache` */
 	bool may_skip;   /* it can exit with 0 although it has skipped a snapshot or a file */
+	bool reads_data; /* it loads the index and then packs, both of which a prune replaces */
 	bool traced;     /* it must not overlook a lock, so it logs its listings of a REST server */
 };
 extern const struct restic_op_info restic_ops[RESTIC_OPS];

@@ -43,6 +43,8 @@ struct restic_image_run {
 	struct image_saving *saving;
 	uint64_t written, read; /* bytes of the archive, by the thread's count and by restic's */
 	struct event_labels labels;
+	bool restic_failed; /* `err` is restic's -EIO, and the run has not been cancelled */
+	bool reloaded;
 
 	int socket; /* the thread's end */
 	struct job job;
@@ -116,6 +118,7 @@ static void run_on_restic_done(void *arg, int status, struct buf *output, const 
 	struct restic_image_run *r = arg;
 
 	r->restic = NULL;
+	r->restic_failed = status == -EIO && !r->err.code;
 	if (status < 0)
 		run_fail(r, e);
 	run_continue(r);
@@ -170,6 +173,7 @@ void engine_restic_image_cancel(struct restic_image_run *r)
 	struct err e = ERR_INIT;
 
 	(void)err_set(&e, -ECANCELED, "the operation was cancelled");
+	r->restic_failed = false;
 	run_fail(r, &e);
 	if (!r->pull)
 		return;
@@ -331,12 +335,23 @@ static void load_read(struct job *j)
 		event_labels_read(&r->labels, r->engine->images, r->id);
 }
 
-/* An image with the right ID is intact, whatever restic has reported. */
+static void load_stream(struct restic_image_run *r);
+
+/*
+ * An image with the right ID is intact, whatever restic has reported. A load that restic has failed
+ * is repeated once, because a prune may have moved the data.
+ */
 static void load_streamed(struct restic_image_run *r)
 {
 	if (r->job.status == 0) {
 		r->err = ERR_INIT;
 		image_event(r->engine, &r->labels, "load", r->id, r->id);
+	} else if (r->restic_failed && !r->reloaded) {
+		r->reloaded = true;
+		r->err = ERR_INIT;
+		fd_close_at(&r->socket);
+		load_stream(r);
+		return;
 	}
 	run_end(r);
 }

@@ -178,6 +178,9 @@ void restic_report_add(struct restic_report *r, char *line)
 	r->corrupt |= str_has_suffix(line, "invalid data returned");
 	r->lock_vanished |= str_has_prefix(line, "Load(<lock/") && strstr(line, RETRYING) &&
 			    reports_absence(line);
+	r->index_vanished |= str_has_prefix(line, "Load(<index/") && reports_absence(line);
+	r->data_vanished |= (str_has_prefix(line, "Load(<data/") && reports_absence(line)) ||
+			    str_has_suffix(line, " not found in repository");
 	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
 	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
 	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&

@@ -30,6 +30,8 @@ struct restic_report {
 		      1];                      /* the first of those, or else one that it retries */
 	char retried[RESTIC_SHORT_ID_LEN + 1]; /* set if its last message is about such a retry */
 	bool snapshot_vanished;                /* one was removed after it had been listed */
+	bool index_vanished;                   /* the same for a file of the index */
+	bool data_vanished;                    /* data is not where the loaded index has it */
 	bool corrupt;                          /* a file's contents did not match its name */
 
 	bool lock_saved;    /* from the trace: it has stored its own lock */

@@ -74,6 +74,7 @@ struct restic {
 	bool reporting;       /* the step has printed a line, so it removes its lock on SIGINT */
 	bool lock_left;       /* the command was killed, maybe with its lock */
 	bool lock_doubtful;   /* it has met a lock that only restic takes for stale */
+	bool data_reread;     /* it was repeated because a prune may have moved its data */
 	unsigned repeats;     /* of the command, after a failure that may pass */
 	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
 
@@ -293,6 +294,34 @@ static bool restic_may_recover(const struct restic *r)
 }
 
 /*
+ * Returns whether a prune seems to have disturbed the command, and the command may be repeated. A
+ * prune removes packs only after the old index, so data that is missing again is really lost.
+ * restic writes no output before it has loaded the index.
+ */
+static bool restic_repeats_after_prune(const struct restic *r)
+{
+	if (r->step != STEP_COMMAND || !r->read_only || !r->op->reads_data || r->err.code)
+		return false;
+	if (r->report.index_vanished)
+		return r->repeats < LIMIT_RESTIC_LIST_REPEATS;
+	return r->report.data_vanished && !r->data_reread && (r->output < 0 || r->command.restarts);
+}
+
+/* Schedules the repetition. A prune may need several seconds to remove the old index. */
+static void restic_repeat_after_prune(struct restic *r)
+{
+	uint64_t delay_ms = 0;
+
+	if (r->report.index_vanished)
+		delay_ms = 1000 * ((UINT64_C(1) << r->repeats++) - 1);
+	else
+		r->data_reread = true;
+	timer_start(&r->timer, restic_on_timer, delay_ms);
+	if (r->command.restarts)
+		r->command.restarts(r->command.arg);
+}
+
+/*
  * Returns whether a first listing of snapshots is empty, and may have been a 404. rest-server sends
  * that if a file is renamed while it reads the directory, as at the end of an upload.
  */
@@ -325,8 +354,8 @@ static void restic_on_message(struct restic *r, char *line)
 	/* restic 0.18 would retry for 15 minutes, even if the bucket does not exist. */
 	if (report->open_failures >= (report->cause ? 1 : LIMIT_RESTIC_OPEN_ATTEMPTS))
 		restic_stop(r, report->cause ? report->cause : -EIO);
-	/* restic 0.14 would retry a missing lock or snapshot for about a minute. */
-	if (report->lock_vanished && !restic_is_cleanup(r))
+	/* restic 0.14 would retry a missing file for about a minute. */
+	if ((report->lock_vanished && !restic_is_cleanup(r)) || restic_repeats_after_prune(r))
 		tool_kill(r->tool);
 	if (report->snapshot_vanished && *report->retried && restic_may_recover(r)) {
 		r->abandoned = true;
@@ -448,6 +477,8 @@ static void restic_on_exit(void *arg, int exit_status, const char *errors)
 	} else if (report->locks_unseen) {
 		memcpy(r->holder, r->host, sizeof r->holder);
 		restic_lock_wait(r, LOCKS_UNSEEN);
+	} else if (restic_repeats_after_prune(r)) { /* `dump` may exit with 0 all the same */
+		restic_repeat_after_prune(r);
 	} else if (status == 0 && r->step == STEP_COMMAND && listing_is_doubtful(r)) {
 		r->repeats++;
 		restic_step_start(r);

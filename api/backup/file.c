@@ -3,6 +3,10 @@
  *
  * The response begins with restic's first byte, so that earlier errors have a message. It ends
  * regularly only once restic has succeeded, and is cut off otherwise.
+ *
+ * A prune can make restic start again. Its output is then the same, so the bytes that have been
+ * sent are skipped. The exception is the end marker of an archive, which restic also writes when it
+ * ends early. The last bytes are therefore held back until restic has succeeded.
  */
 #include "api/backup/file.h"
 
@@ -26,6 +30,7 @@
 #include "model/wire/backup/backup_file.h"
 
 #define PIPE_BYTES (1 << 20) /* restic writes blobs of about this size */
+#define HELD_BYTES 1024u     /* the end marker of a tar archive */
 
 struct backup_download {
 	struct backup_request *b;
@@ -39,7 +44,9 @@ struct backup_download {
 	bool drained; /* nothing more is read from the pipe */
 	char *piece;
 	size_t pending; /* bytes of `piece` that the stream has not taken */
-	uint64_t bytes;
+	size_t held;    /* bytes after those, which are held back */
+	uint64_t bytes; /* that the stream has taken, or that are pending */
+	uint64_t skip;  /* bytes that a restarted restic has yet to repeat */
 	struct http_stream *stream;
 };
 
@@ -133,12 +140,14 @@ static void piece_send(struct backup_download *d)
 {
 	int rc = http_stream_write(d->stream, d->piece, d->pending);
 
-	if (rc == 0)
+	if (rc == 0) {
+		memmove(d->piece, d->piece + d->pending, d->held);
 		d->pending = 0;
-	else if (rc == -ENOBUFS)
+	} else if (rc == -ENOBUFS) {
 		(void)uv_poll_stop(&d->poll);
-	else
+	} else {
 		download_stop(d, rc);
+	}
 }
 
 static void download_on_drain(struct http_stream *stream, void *data)
@@ -154,19 +163,41 @@ static void download_on_drain(struct http_stream *stream, void *data)
 static void download_on_readable(uv_poll_t *poll, int status, int events)
 {
 	struct backup_download *d = poll->data;
-	ssize_t n = read(d->pipe, d->piece, LIMIT_HTTP_PIECE);
+	const size_t space = LIMIT_HTTP_PIECE - d->held;
+	ssize_t n = read(d->pipe, d->piece + d->held, d->skip ? MIN_OF(d->skip, space) : space);
+	size_t length;
 
 	if (n < 0 && (errno == EAGAIN || errno == EINTR) && status == 0)
 		return;
-	if (n <= 0) {
+	/* The run keeps the pipe open until it has reported its result. */
+	if (n < 0 || (n == 0 && (!d->held || d->b->r->err.code))) {
 		download_stop(d, n < 0 ? -errno : 0);
+		return;
+	}
+	if (d->skip) {
+		d->skip -= (uint64_t)n;
 		return;
 	}
 	if (!d->stream)
 		response_begin(d);
-	d->pending = (size_t)n;
+	length = d->held + (size_t)n;
+	d->held = n ? MIN_OF(length, (size_t)HELD_BYTES) : 0;
+	d->pending = length - d->held;
 	d->bytes += d->pending;
-	piece_send(d);
+	if (d->pending)
+		piece_send(d);
+}
+
+/* Discards the output of the previous restic that has not been sent. */
+static void dump_on_restart(void *arg)
+{
+	struct backup_download *d = ((struct backup_request *)arg)->download;
+	char discarded[PIPE_BUF];
+
+	while (read(d->pipe, discarded, sizeof discarded) > 0)
+		continue;
+	d->held = 0;
+	d->skip = d->bytes;
 }
 
 static void dump_on_done(void *arg, int status, struct buf *output, const struct err *e)
@@ -231,6 +262,7 @@ static void dump_start(struct backup_request *b)
 							       .id = d->file.snapshot,
 							       .file = d->name + 1,
 							       .output_fd = &output,
+							       .restarts = dump_on_restart,
 							       .done = dump_on_done,
 							       .arg = b});
 }

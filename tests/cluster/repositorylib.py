@@ -127,6 +127,6 @@ def snapshots(swarm, node, *argv):
 
 
 def wait_retention(swarm):
-    """Waits for the retention that follows the latest backup. `backup cp` can fail while it rewrites the index."""
+    """Waits for the retention that follows the latest backup."""
     ended = max(slot.get("Backup", {}).get("EndedAt", "") for slot in swarm.get("m1", "/slots?consistent=1"))[:23]
     wait_for("the retention", lambda: swarm.get("m1", "/backup")["Prune"].get("SucceededAt", "")[:23] > ended, LONG_S)

@@ -10,6 +10,7 @@ import os
 import shutil
 import subprocess
 import tarfile
+from hashlib import sha256
 
 import outside
 import pytest
@@ -181,6 +182,36 @@ def test_paused_readers_hold_up_only_other_copies(shop):
             reader.communicate()
     wait_for("the end of restic", lambda: not restics(shop.swarm, "m1"), LONG_S)
     assert shop.tar("shop_db:/srv/data/a")[0] == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", ["large/file", "large"])
+def test_a_copy_survives_a_prune_that_moves_its_data(shop, path):
+    """The reader pauses while the rest of the file is repacked, because an earlier snapshot shares its packs."""
+    parts = [os.urandom(4 << 20) for _ in range(20)]
+    (directory := shop.data / "large").mkdir()
+    try:
+        (directory / "file").write_bytes(b"".join(parts))
+        earlier = shop.back_up()
+        (directory / "file").write_bytes(content := b"".join(part[:-1] for part in parts))
+        (directory / "last").mkdir()
+        (directory / "last/note").write_text("end")
+        later = shop.back_up()
+    finally:
+        shutil.rmtree(directory)
+    wait_for("the end of restic", lambda: not restics(shop.swarm, "m1"), LONG_S)
+    with shop.start(f"--snapshot={later}", f"shop_db:/srv/data/{path}", "-") as reader:
+        archive = reader.stdout.read(1 << 20)
+        wait_for("the prune", lambda: shop.repository.restic("forget", "--prune", "--max-unused=0", earlier), LONG_S,
+                 passing=(AssertionError,))
+        archive += reader.stdout.read()
+        assert reader.wait(LONG_S) == 0, reader.stderr.read()
+    with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
+        files = [tar.extractfile(member).read() for member in tar if member.isfile()]
+    assert [sha256(file).digest() for file in files] == [
+        sha256(file).digest() for file in [content, b"end"][:1 + (path == "large")]]
+    wait_for("the removal", lambda: shop.repository.restic("forget", later) is not None, LONG_S,
+             passing=(AssertionError,))
 
 
 def packs_with(shop, kind, path):

@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import json
 import os
+import threading
 from datetime import datetime, timedelta, timezone
 
 import outside
@@ -157,6 +158,26 @@ def test_a_snapshot_that_is_removed_during_a_listing_fails_nothing(swarm, db, re
         assert len(requests) > LIST_REPEATS
     with repository.answering("m1", f"GET /snapshots/{path.name}", vanish):
         assert snapshots(swarm, "m1")
+
+
+@pytest.mark.parametrize("request_line", ["GET /index/", "GET /data/"])
+def test_a_restore_survives_a_prune(swarm, db, repository, request_line):
+    def prune(address, method, path):
+        if f"{method} {path}".startswith(request_line) and not path.endswith("/") and pending.acquire(blocking=False):
+            repository.restic("forget", "--prune", "--max-unused=0", first)
+            pruned.set()
+        return pending.locked() and not pruned.wait(LONG_S) and 500
+
+    pending, pruned = threading.Lock(), threading.Event()
+    (volume_path(swarm, "m1", "db_data") / "constant").write_bytes(os.urandom(1000))
+    first, second = back_up(swarm, db, "first"), back_up(swarm, db, "second")
+    db.write("later")
+    for path in cached(swarm, "index/*/*") if "index" in request_line else []:
+        path.unlink()
+    repository.intercept = prune
+    ok(swarm, "m1", "backup", "restore", "db", "--snapshot", second)
+    del repository.intercept
+    assert pruned.is_set() and db.read() == "second/second"
 
 
 def test_retention_removes_snapshots_and_fails_if_that_is_refused(swarm, db, repository):

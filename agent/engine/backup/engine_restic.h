@@ -87,7 +87,7 @@ struct restic_command {
 	struct bytes new_password;
 	/*
 	 * A command that only reads takes no lock, so it neither waits for one nor needs free
-	 * space. With `lock` it does, so that no prune can disturb it.
+	 * space, and it is repeated if a prune disturbs it. With `lock`, no prune can run.
 	 */
 	bool lock;
 	bool background;       /* low CPU and I/O priority */
@@ -98,6 +98,11 @@ struct restic_command {
 	const int *input_fd; /* replaces `input`; a file, which each attempt reads from its start */
 	size_t output_max;   /* bytes of stdout for `done`; with 0, the command's own limit */
 	const int *output_fd; /* receives stdout instead */
+	/*
+	 * Optional. Permits repeating a command that has begun to write to `output_fd`. It is
+	 * called between the two processes, and the second one writes its output from the start.
+	 */
+	void (*restarts)(void *arg);
 	/* Receives each line of stdout instead. It may call engine_restic_cancel(). */
 	void (*line)(void *arg, const char *line);
 

@@ -22,7 +22,7 @@
 #define LIMIT_RESTIC_RETRY_S 60        /* the longest delay between two attempts to get it */
 #define LIMIT_RESTIC_SSH_REPEATS 8u    /* attempts to learn why ssh has failed */
 #define LIMIT_RESTIC_OPEN_ATTEMPTS 3u  /* and to reach a repository, which take about 3 s */
-#define LIMIT_RESTIC_LIST_REPEATS 4u   /* of a listing from which a snapshot has vanished */
+#define LIMIT_RESTIC_LIST_REPEATS 4u   /* of a command from which a listed file has vanished */
 #define LIMIT_RESTIC_CACHE (2LL << 30) /* bytes above which the cache is emptied between runs */
 #define LIMIT_RESTIC_SCRATCH_MS 500    /* interval at which a scratch cache checks the free space */
 #define LIMIT_RESTIC_SCRATCH_SPARE (512u << 20) /* free bytes below which it is emptied */

@@ -83,6 +83,23 @@ static void test_a_named_snapshot_that_does_not_exist_is_no_omission(void **stat
 	}
 }
 
+static void test_files_that_a_prune_has_removed_are_noticed(void **state)
+{
+	(void)outcome(RESTIC_DUMP, ID,
+		      "Load(<index/e3836cd090>, 0, 0) returned error, retrying after 1s: open "
+		      "/repository/index/e383: no such file or directory",
+		      1);
+	assert_true(report.index_vanished && !report.data_vanished);
+	(void)outcome(RESTIC_LS, ID,
+		      "Load(<data/e3836cd090>, 9, 0) failed: <data/e3836cd090> does not exist", 1);
+	assert_true(report.data_vanished && !report.index_vanished);
+	(void)outcome(RESTIC_STATS, ID, "id " ID " not found in repository", 1);
+	assert_true(report.data_vanished);
+	(void)outcome(RESTIC_RESTORE, ID,
+		      "Load(<data/e3836cd090>, 9, 0) failed: unexpected HTTP response (403)", 1);
+	assert_false(report.data_vanished || report.index_vanished);
+}
+
 static void test_a_refused_removal_fails_whatever_the_exit_status(void **state)
 {
 	static const char old[] = "unable to remove <snapshot/3cdc2d3f00> from the repository";
@@ -178,6 +195,7 @@ int main(void)
 		TEST(test_a_skipped_snapshot_fails_the_listing_and_is_named),
 		TEST(test_a_snapshot_that_is_retried_until_the_stall_is_named),
 		TEST(test_a_named_snapshot_that_does_not_exist_is_no_omission),
+		TEST(test_files_that_a_prune_has_removed_are_noticed),
 		TEST(test_a_refused_removal_fails_whatever_the_exit_status),
 		TEST(test_exit_statuses_and_older_messages_give_the_same_codes),
 		TEST(test_a_locks_age_and_id_are_read),
