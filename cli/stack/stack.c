@@ -24,7 +24,7 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 {
 	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
 	bool raw = flag_true(f, "skip-interpolation");
-	struct stack_session s = {.builds = COMPOSE_BUILDS_NAMED, .raw = raw};
+	struct stack_session s = {.builds = COMPOSE_BUILDS_NEEDED, .raw = raw};
 	int status = stack_session_open(c, f, &s);
 
 	if (status == 0)
@@ -43,12 +43,17 @@ int cli_stack_config(struct cli *c, const struct flags *f)
 
 int cli_stack_plan(struct cli *c, const struct flags *f)
 {
-	struct stack_session s = {.shipment.cli = c, .builds = COMPOSE_BUILDS_NAMED};
+	struct stack_session s = {.shipment.cli = c, .builds = COMPOSE_BUILDS_NEEDED};
 	struct err e = ERR_INIT;
 	int status = stack_session_open(c, f, &s);
 
+	if (status == 0 && s.in.archive &&
+	    archive_builds_resolve(&s.shipment.archive, &s.stack, &e) < 0)
+		status = cli_fail(c, &e);
 	if (status == 0)
 		status = stack_session_confirm(c, &s);
+	if (status == 0 && stack_builds_check(&s.stack, &e) < 0)
+		status = cli_fail(c, &e);
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
 		status = cli_fail(c, &e);
 	if (status == 0 && stack_plan(c, f, &s.p, &s.stack, &e) < 0)

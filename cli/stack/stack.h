@@ -43,6 +43,8 @@ int stack_build_spec(const struct stack *s, const struct stack_build *b, struct 
 		     struct err *e);
 /* Returns -EINVAL if a build could copy the env file at the absolute `path` into its image. */
 int stack_builds_env_check(const struct stack *s, const char *path, struct err *e);
+/* Makes the checks with which stack_build_images() begins, and builds nothing. */
+int stack_builds_check(const struct stack *s, struct err *e);
 /*
  * Builds the images of the stack's `build` sections, and adds their IDs to `ret_ids`, by the
  * services' images. Returns the exit status.

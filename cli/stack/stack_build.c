@@ -137,6 +137,22 @@ static int rounds_fill(const struct stack *s, struct build_rounds *r, struct err
 	return 0;
 }
 
+static void rounds_done(struct build_rounds *r)
+{
+	LIST_EACH (spec, &r->specs)
+		table_done(&build_spec_table, spec);
+	free(r->specs.v);
+	free(r->ends.v);
+	strs_done(&r->earlier);
+}
+
+int stack_builds_check(const struct stack *s, struct err *e)
+{
+	CLEANUP(rounds_done) struct build_rounds r = {0};
+
+	return rounds_fill(s, &r, e);
+}
+
 /* Returns the ID of the image, or NULL if it has not been built or the daemon has not named it. */
 static const char *built_id(const struct build_spec *spec)
 {
@@ -184,7 +200,7 @@ int stack_build_images(struct cli *c, const struct stack *s, bool quiet, struct 
 {
 	enum display_mode mode = DISPLAY_PLAIN;
 	struct list_service_view services = {0};
-	struct build_rounds r = {0};
+	CLEANUP(rounds_done) struct build_rounds r = {0};
 	struct err e = ERR_INIT;
 	size_t first = 0;
 	int status = 0;
@@ -200,13 +216,8 @@ int stack_build_images(struct cli *c, const struct stack *s, bool quiet, struct 
 		if (status == 0)
 			contexts_pin(c, &r, r.ends.v[i]);
 	}
-	LIST_EACH (spec, &r.specs) {
+	LIST_EACH (spec, &r.specs)
 		ids_add(s, spec, ret_ids);
-		table_done(&build_spec_table, spec);
-	}
-	free(r.specs.v);
-	free(r.ends.v);
-	strs_done(&r.earlier);
 	table_done(&list_service_view_table, &services);
 	return status;
 }

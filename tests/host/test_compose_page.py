@@ -58,7 +58,7 @@ def verdict(swarm, tmp_path):
     def verdict_of(path):
         """Returns "Refused", "unknown" or "accepted". Nothing is deployed."""
         file, command = file_with(path), ["plan"]
-        if "build" in path:  # which only a deployment reads; the invalid key stops that
+        if "build" in path:  # which needs --build beside an image; the invalid key stops the deployment
             file, command = {**file, "networks": "invalid"}, ["deploy", "--build"]
         done = subprocess.run([SHOAL, "-H", f"unix://{swarm.sock}", "stack", *command, "--resolve-image=never", "-c-",
                                "keys"], input=json.dumps(file), cwd=tmp_path, capture_output=True, text=True,

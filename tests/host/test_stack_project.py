@@ -225,6 +225,18 @@ def test_the_output_names_what_has_changed(project):
     assert project.run("-q") == ""
 
 
+@pytest.mark.parametrize("build, message", [
+    ({"sbom": True}, "sbom is not supported"), ({"dockerfil": "x"}, "unknown key dockerfil"),
+    ({"additional_contexts": {"base": "service:web"}}, "form a cycle")])
+def test_a_plan_refuses_the_build_that_a_deployment_refuses(project, build, message):
+    project.write(web={"build": build})
+    for command in "plan", "deploy":
+        assert message in project.run(command=command, code=1)
+    config = subprocess.run([SHOAL, "stack", "config"], cwd=project.directory, capture_output=True, text=True,
+                            timeout=60, check=False)
+    assert "additional_contexts" in build or (config.returncode == 1 and message in config.stderr)
+
+
 @pytest.mark.slow
 def test_a_release_builds_what_has_no_image(project):
     name, build = project.name, {"build": {"context": ".", "network": "none"}}
