@@ -379,14 +379,28 @@ static bool backup_covers(const struct slot_data *d, const struct service *svc, 
 	return true;
 }
 
+/* Returns whether the slot's node is lost, and its failover only waits for the end of the lease. */
+static bool failover_is_imminent(const struct store *s, const struct slot_data *d,
+				 const struct slot_standby *standby)
+{
+	return d && !node_id_is_ready(s, d->node) && node_id_is_ready(s, standby->node) &&
+	       standby->lease.state == WRITER_LEASE_HELD && !standby->lease.error &&
+	       !standby->obstacle && !standby->unfit && !standby_predates_stop(standby);
+}
+
 const char *slot_recovery_advice(const struct store *s, const struct service *svc, uint64_t slot)
 {
 	const struct slot_data *own = store_slot_data(s, svc->o.id, slot);
+	const struct slot_standby *standby;
 	const char *ret = "";
 	struct slot_set group;
 
 	slot_group_find(s, svc, slot, &group);
-	if (slot_group_standby(s, &group))
+	standby = slot_group_standby(s, &group);
+	if (standby && failover_is_imminent(s, own, standby))
+		return "`shoal service failover` is not needed, because the slot is about to fail "
+		       "over to its standby copy by itself. ";
+	if (standby)
 		return "`shoal service failover` starts it on its standby copy. ";
 	LIST_EACH (r, &group) {
 		const struct slot_data *d = store_slot_data(s, r->svc->o.id, r->slot);

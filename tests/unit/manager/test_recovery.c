@@ -142,6 +142,21 @@ static void a_slot_that_loses_its_new_node_is_told_of_kept_volumes(void **state)
 	assert_refused(ask(failover_request()), "--kept");
 }
 
+static void the_advice_announces_an_automatic_failover_only_if_it_can_happen(void **state)
+{
+	swarm_start(AUTOMATIC);
+	assert_says(slot_recovery_advice(c->store, db(), 1), "starts it on its standby copy");
+	node_state(c, "n1", NODE_DOWN);
+	assert_says(slot_recovery_advice(c->store, db(), 1), "by itself");
+	node_state(c, "n2", NODE_DOWN);
+	assert_says(slot_recovery_advice(c->store, db(), 1), "starts it on its standby copy");
+	(void)swarm_end(state);
+
+	swarm_start(MANUAL);
+	node_state(c, "n1", NODE_DOWN);
+	assert_says(slot_recovery_advice(c->store, db(), 1), "starts it on its standby copy");
+}
+
 /* ---- Warnings ---- */
 
 static void every_recovery_says_what_it_loses(void **state)
@@ -246,6 +261,7 @@ int main(void)
 		SWARM_TEST(only_a_kept_copy_of_the_slots_own_volumes_is_accepted),
 		SWARM_TEST(a_failed_or_cancelled_copy_leaves_the_task_running),
 		SWARM_TEST(a_slot_that_loses_its_new_node_is_told_of_kept_volumes),
+		SWARM_TEST(the_advice_announces_an_automatic_failover_only_if_it_can_happen),
 		SWARM_TEST(every_recovery_says_what_it_loses),
 		SWARM_TEST(a_node_that_is_down_may_have_a_second_writer),
 		SWARM_TEST(a_restore_names_a_newer_standby_copy),
