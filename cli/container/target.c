@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "cli/call.h"
+#include "cli/endpoint.h"
 #include "cli/refusal.h"
 
 #define SHORT_ID_LEN 12
@@ -41,6 +42,20 @@ static bool service_hides_prefix(struct cli *c, const char *name)
 	       !str_same(json_string_value(json_object_get(container, "Name")), whole);
 }
 
+/* Returns whether the caller has a deploy token, which is refused all containers. */
+static bool caller_has_deploy_role(struct cli *c)
+{
+	const struct cli_endpoint *endpoint;
+	json_auto_t *self = NULL;
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/access/self");
+	return cli_endpoint_get(c, &endpoint, &(struct err){0}) == 0 &&
+	       cli_endpoint_is_tcp(endpoint) &&
+	       call_json(c, buf_text(&path), 0, &self, &(struct err){0}) == 0 &&
+	       str_same(json_string_value(json_object_get(self, "Role")), "deploy");
+}
+
 /* Returns why `name` cannot be a service on this daemon, or NULL if it is in no swarm. */
 static const char *service_absence(struct cli *c)
 {
@@ -61,10 +76,11 @@ int target_open(struct cli *c, const char *name, target_attempt *attempt, void *
 	const char *absence;
 	int rc;
 
-	if (service_hides_prefix(c, name))
+	/* A request for the container would leave a refusal in the audit log. */
+	if ((caller_has_deploy_role(c) && (slot || service_is_named(c, name))) ||
+	    service_hides_prefix(c, name))
 		return attempt(TARGET_TASK, arg, e);
 	rc = attempt(TARGET_CONTAINER, arg, &first);
-	/* A deploy token is refused all containers, but may have a grant for tasks. */
 	if (rc != -EPERM && !refusal_is_not_found(c, &first)) {
 		*e = first;
 		return rc;

@@ -6,7 +6,7 @@ import subprocess
 import accesslib
 import needs
 import pytest
-from enginelib import BUILD
+from enginelib import BUILD, IMAGE
 
 pytestmark = needs.ENGINE
 
@@ -105,6 +105,23 @@ def test_only_an_admin_learns_about_other_tokens_and_taken_names(d, file):
     assert admin(d, *listing).stdout.split() == ["network=proxy", "alias=taken"]
     assert client.shoal(*listing) == "network=proxy"
     assert "needs the role admin" in client.run(SHOAL, *listing, "--for=blog").stderr
+
+
+@pytest.mark.slow
+def test_exec_and_cp_with_a_grant_leave_no_refusal_in_the_audit_log(d, tmp_path):
+    d.load_image()
+    admin(d, "service", "create", "--quiet", "--no-resolve-image", "--name=shell_web", "--stop-grace-period=0s",
+          "--label=com.docker.stack.namespace=shell", IMAGE, "sleep", "1000")
+    try:
+        client = d.remote(d.token("shell", "deploy", ["shell"]))
+        admin(d, "token", "update", "shell", "--grant-add=exec")
+        for name in "shell_web", "shell_web.1":
+            client.shoal("exec", name, "touch", "/tmp/mark")
+            client.shoal("cp", f"{name}:/tmp/mark", tmp_path)
+        log = admin(d, "audit", "--filter=caller=shell").stdout
+        assert "TaskExec" in log and "refused" not in log, log
+    finally:
+        admin(d, "service", "rm", "shell_web")
 
 
 def test_what_no_grant_permits_is_an_error(d, file):
