@@ -108,6 +108,14 @@ static void service_problems_check(const struct stack_waiter *w, const struct st
 	table_done(&problem_list_table, &list);
 }
 
+static bool pins_share_platform(const struct image_pins *a, const struct image_pins *b)
+{
+	LIST_EACH (pin, &a->all)
+		if (image_pins_find(b, str_or_empty(pin->platform)))
+			return true;
+	return false;
+}
+
 /* Only the first service that is not done has a deadline, because the others may depend on it. */
 static void service_poll(const struct stack_waiter *w, struct manager *m, struct awaited_service *a,
 			 bool first)
@@ -142,7 +150,9 @@ static void service_poll(const struct stack_waiter *w, struct manager *m, struct
 			tasks[in.n_tasks++] = *t;
 	p->verdict.deadline = first ? service_deadline(w->change, store, s) : 0;
 	(void)service_progress_take(p, &in);
-	p->new_image |= template && image_pins_differ(&a->images, &template->images);
+	/* A return to an earlier template also raises the image's revision, so the pins decide. */
+	if (template && pins_share_platform(&a->images, &template->images))
+		p->new_image = image_pins_differ(&a->images, &template->images);
 	if (w->details)
 		service_progress_notice(p, &in);
 	t = p->verdict.task ? store_task(store, p->verdict.task) : NULL;

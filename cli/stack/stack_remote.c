@@ -104,6 +104,8 @@ static int result_print(struct cli *c, const struct remote_result *r, const stru
 	}
 	LIST_EACH (m, &r->errors)
 		message_print(c, "", m);
+	if (r->restores)
+		(void)fprintf(c->out, "Returning to version %" PRIu64 "\n", r->restores);
 	LIST_EACH (o, &r->objects)
 		if (object_is(o, NULL, "remove"))
 			(void)fprintf(c->out, "Removing %s %s\n", o->kind, o->name);
@@ -115,8 +117,6 @@ static int result_print(struct cli *c, const struct remote_result *r, const stru
 		else if (object_is(o, "service", "update"))
 			(void)fprintf(c->out, "Updating service %s (id: %s)\n", o->name,
 				      str_or_empty(o->id));
-	if (r->restores)
-		(void)fprintf(c->out, "Returning to version %" PRIu64 "\n", r->restores);
 	return r->errors.n ? 1 : 0;
 }
 

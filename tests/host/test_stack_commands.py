@@ -86,7 +86,7 @@ def test_a_stack_has_versions_until_it_is_removed(swarm, project):
     assert before["Env"] == ["A=1", "B=it's"] and before["Mounts"][0]["Source"] == "app_data-3a6eb079"
     for line in "Updating service app_web (id: ", "Service app_web has unchanged settings\n":
         assert deploy(swarm.host, project, "app", A="2").stdout.startswith(line)
-    assert swarm("stack", "rollback", "-d", "app").startswith("Updating service app_web")
+    assert swarm("stack", "rollback", "-d", "app").splitlines()[1].startswith("Updating service app_web")
     assert container(swarm, "app_web") == before
     assert swarm.lines("stack", "history", "app", "--format", "{{.Version}}{{.Note}}") == ["3rollback to 1", "2", "1"]
     assert json.loads(swarm("stack", "export", "app", "--version=2", "--format=json"))["Variables"]["A"] == "2"

@@ -226,6 +226,18 @@ def test_a_rejected_build_returns_only_when_it_is_tagged_again(stack, tmp_path):
     assert stack.serves("web", "cat /build") == ["buggy"]
 
 
+@pytest.mark.slow
+def test_a_return_to_earlier_settings_reports_no_new_image(stack):
+    for value in "1", "2":
+        stack.deploy(web=service(value))
+    said = stack.run("stack", "rollback", stack.name)
+    assert said.startswith("Returning to version 1\nUpdating service")
+    assert f"Changed {stack.name}_web: Env.V\n" in said
+    assert f"Changed {stack.name}_web: Env.V\n" in stack.run(
+        "stack", "deploy", "--resolve-image=never", "-c", "-", stack.name,
+        stdin=json.dumps({"services": {"web": service("2")}}))
+
+
 def notes(stack):
     return stack.shoal.lines("stack", "history", stack.name, "--format", "{{.Version}} {{.Note}}")[::-1]
 
