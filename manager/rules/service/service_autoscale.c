@@ -46,10 +46,13 @@ void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *
 	uint64_t requested = service_replicas(spec),
 		 now = is_new ? requested : service_replicas(&s->spec);
 	uint64_t n = requested;
+	CLEANUP(strs_done) struct strs dropped = {0};
 	struct autoscale a;
 
 	if (!scaled(s, spec, &a))
 		return;
+	if (!spec->mode.replicated->replicas) /* nobody has requested the default of 1 */
+		warnings = &dropped;
 	if (s->autoscale && requested != now && requested && now &&
 	    requested == s->autoscale->requested) {
 		n = now;

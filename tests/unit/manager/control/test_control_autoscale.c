@@ -64,6 +64,20 @@ static void numbers_are_brought_between_the_bounds(void **state)
 	store_free(s);
 }
 
+static void a_spec_without_replicas_causes_no_warning(void **state)
+{
+	struct store *s = with_cluster();
+
+	assert_ok(create(s, SCALED("null", "2"), NULL), &last);
+	assert_int_equal(replicas(s), 2);
+	assert_string_equal(last_warning, "");
+	decided(s, 5);
+	assert_ok(web_update(s, SCALED("null", "2")), &last);
+	assert_int_equal(replicas(s), 5);
+	assert_string_equal(last_warning, "");
+	store_free(s);
+}
+
 /* Redeploying a stack repeats the original replica count, which must not reset the scaled one. */
 static void what_was_decided_is_not_undone_by_repetition(void **state)
 {
@@ -157,6 +171,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(numbers_are_brought_between_the_bounds),
+		TEST(a_spec_without_replicas_causes_no_warning),
 		TEST(what_was_decided_is_not_undone_by_repetition),
 		TEST(a_decision_makes_older_reads_stale),
 		TEST(a_rollback_keeps_the_number),
