@@ -76,6 +76,7 @@ struct history_output {
 struct row_values {
 	const json_t *metrics;
 	size_t step;
+	bool follows_sample; /* an earlier step has samples */
 };
 
 /* Returns the value, or NAN if it is null. */
@@ -194,12 +195,12 @@ static void events_note(struct buf *notes, const json_t *events, size_t *next, i
 	failures_note(notes, crashes, kills);
 }
 
-static void gap_note(struct buf *notes, int64_t seconds)
+static void duration_note(struct buf *notes, const char *text, int64_t seconds)
 {
 	const int64_t minutes = (seconds + 30) / 60;
 
 	note_begin(notes);
-	(void)buf_adds(notes, "no samples for ");
+	(void)buf_adds(notes, text);
 	if (minutes >= 60)
 		(void)buf_addf(notes, "%lldh", (long long)(minutes / 60));
 	if (minutes % 60)
@@ -210,11 +211,15 @@ static void gap_note(struct buf *notes, int64_t seconds)
 
 /* ---- Rows ---- */
 
-/* Adds the row for the time from `start_s` to `end_s`. It may append to `notes`. */
+/*
+ * Adds the row for the time from `start_s` to `end_s`. It may append to `notes`. Before the first
+ * sample the subject may not have existed, so only later rows note the length of a gap.
+ */
 static void row_add(struct history_output *o, const json_t *subject, const struct row_values *v,
 		    int64_t start_s, int64_t end_s, struct buf *notes)
 {
 	const double recorded_s = value_of(v, "Recorded");
+	const bool has_gap = (double)(end_s - start_s) - recorded_s >= NOTED_GAP_S;
 	json_t *row = listing_row(&o->listing);
 	char time[TEXT_SHORT];
 
@@ -224,14 +229,20 @@ static void row_add(struct history_output *o, const json_t *subject, const struc
 	cell_format(row, "Time", "%.*s", start_s % 60 ? 19 : 16, time);
 	for (size_t i = COLUMN_TIME + 1; i < o->listing.n_columns; i++)
 		cell_text(row, o->listing.columns[i].name, NO_SAMPLE);
-	if (isnan(recorded_s))
-		gap_note(notes, end_s - start_s);
-	else if (o->kind == HISTORY_ROUTE)
+	if (isnan(recorded_s) && v->follows_sample) {
+		duration_note(notes, "no samples for ", end_s - start_s);
+	} else if (isnan(recorded_s)) {
+		note_begin(notes);
+		(void)buf_adds(notes, "no samples");
+	} else if (o->kind == HISTORY_ROUTE) {
 		route_cells_set(row, v);
-	else
+	} else {
 		usage_cells_set(row, o->kind, v);
-	if ((double)(end_s - start_s) - recorded_s >= NOTED_GAP_S)
-		gap_note(notes, end_s - start_s - (int64_t)recorded_s);
+	}
+	if (has_gap && v->follows_sample)
+		duration_note(notes, "no samples for ", end_s - start_s - (int64_t)recorded_s);
+	else if (has_gap)
+		duration_note(notes, "samples cover ", (int64_t)recorded_s);
 	cell_text(row, "Notes", buf_text(notes));
 }
 
@@ -250,7 +261,7 @@ static void step_rows_add(struct history_output *o, const json_t *history)
 		end = v.step + 1;
 		events_note(&notes, events, &next_event, start_s + (int64_t)end * step_s);
 		while (end < n && isnan(value_of(&v, "Recorded")) &&
-		       isnan(value_of(&(struct row_values){v.metrics, end}, "Recorded"))) {
+		       isnan(value_of(&(struct row_values){v.metrics, end, false}, "Recorded"))) {
 			auto_buf later = BUF_INIT(NOTES_MAX);
 			size_t peek = next_event;
 
@@ -262,6 +273,7 @@ static void step_rows_add(struct history_output *o, const json_t *history)
 		row_add(o, history, &v, start_s + (int64_t)v.step * step_s,
 			MIN_OF(start_s + (int64_t)end * step_s, integer_of(history, "End")),
 			&notes);
+		v.follows_sample |= !isnan(value_of(&v, "Recorded"));
 	}
 }
 

@@ -71,9 +71,9 @@ def test_any_manager_adds_up_the_nodes(swarm, mended):
     assert (found["Summary"]["MemoryLimit"], found["Summary"]["CPULimit"]) == (64 * MB, None)
 
     assert re.fullmatch(r"TIME +TASKS +CPU % +TASK PEAK +MEM USAGE +TASK PEAK / LIMIT +NET I/O +BLOCK I/O +NOTES\n"
-                        r"[-\d: ]+ (-- +){7}no samples for \w+\n(.*\n)*[-\d: ]+ [\d.]+ .* 2\S+MiB / 64MiB .*\n(.*\n)*",
+                        r"[-\d: ]+ (-- +){7}no samples\n(.*\n)*[-\d: ]+ [\d.]+ .* 2\S+MiB / 64MiB .*\n(.*\n)*",
                         shoal(swarm, "service", "stats", "--since=1h", "held").stdout)
-    assert re.search(r"^NAME +TASKS.*\nheld +[\d.]+ +[\d.]+% .* / 64MiB",
+    assert re.search(r"^NAME +TASKS.*\nheld +[\d.]+ +[\d.]+% .* / 64MiB .* samples cover \d+[sm]\n",
                      shoal(swarm, "service", "stats", "--since=7d").stdout)
     assert re.fullmatch(r"([mw]\d \S+B / \S+B \S+B / \S+B\n){3}", shoal(
         swarm, "node", "stats", "--since=1m", "--format={{.Name}} {{.MemPeak}} {{.DiskUsage}}").stdout)
@@ -172,6 +172,7 @@ def test_a_node_that_is_slow_down_or_removed_is_named(make_cluster):
     assert 2 in history(swarm, "services/web")["Series"]["Tasks"]
     wait_for("the node's own gap", lambda: re.search("x---+x", "".join(
         "-" if value is None else "x" for value in history(swarm, "nodes/w1")["Series"]["CPU"])))
+    assert "no samples for " in shoal(swarm, "node", "stats", "--since=30s", "w1").stdout
 
     worker = swarm.node_id("w1")
     swarm.ask("m1", "DELETE", "/nodes/w1?force=1")
