@@ -113,7 +113,8 @@ def test_move_a_database(task):
     task.run_next("stack deploy")
     task.prepare("for node in m1 m2; do shoal node update --availability active $node; done")
     follow_reference(task, "data-placement.md")  # binds the database to m1
-    remove = f"shoal -H unix://{swarm.socket('m3')} container prune --force; shoal volume rm --node m3 shop_data"
+    remove, = (block for block in blocks(REFERENCE / "data-placement.md", "sh") if "volume rm" in block)
+    remove = "(" + remove.replace("shoal ", f"shoal -H unix://{swarm.socket('m3')} ") + ")"
     wait_for("the first volume is removed", lambda: task.type(remove).returncode == 0, 60, every=0.5)
     create_orders(task)
     task.run_next("service move")
