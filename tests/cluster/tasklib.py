@@ -109,6 +109,16 @@ class Task(manuallib.Reader):
                                            f'cacert = "{self.home}/root.pem"\n')
         return swarm
 
+    def use_ssh(self):
+        """Lets the page's `ssh admin@SERVER sudo ...` reach the nodes, which must be provisionlib.Hosts."""
+        hosts = self.swarm
+        hosts.use_sshd()
+        (hosts.base / "client/sudo").symlink_to(self.home / "shoal/build/bin/sudo")
+        config = hosts.base / "sshd_config"
+        config.write_text(config.read_text().replace("PATH=", f"PATH={hosts.base}/client:"))
+        self.env["PATH"] = f"{hosts.base}/client:{self.env['PATH']}"
+        self.replacements.append(("admin@", "root@"))
+
     def trust_proxy(self):
         wait_for("the proxy's CA", lambda: self.type("shoal proxy ca >~/root.pem").returncode == 0, 60)
 

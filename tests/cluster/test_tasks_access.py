@@ -7,8 +7,10 @@ import os
 import re
 import select
 import subprocess
+from datetime import datetime, timedelta, timezone
 
 import manuallib
+import outside
 import pytest
 import tasklib
 from accesslib import OperatorCa
@@ -81,7 +83,11 @@ def test_read_logs(task):
     task.start("read-logs", 1, 1, images=[NGINX, REDIS], proxy=True)
     task.replacements += [(r"shop_web\.2\.", "shop_web...."), (r"@[mw]1\b", "@..."),
                           (r"^\S+Z (?=203)|283B 15ms", "... ")]
+    for shown, hours in ("22:00:00Z", -1), ("23:00:00Z", 1):
+        time = datetime.now(timezone.utc) + timedelta(hours=hours)
+        task.replacements.append((f"2027-01-08T{shown}", f"{time:%FT%TZ}"))
     task.follow("exec -it")
+    assert not task.prepare("shoal service logs --since 2020-01-08 --until 2020-01-09 shop_web")
     _, command, shown = task.left.pop(0)
     with on_terminal(task, command, " # ") as (process, keyboard, _):
         keyboard.write(shown.partition(" # ")[2].encode())
@@ -96,7 +102,7 @@ def test_monitor_and_alert(task):
     task.replacements += [
         (r"https://hooks\.slack\.com(.*)", rf"http://{HUB}:{CHAT_PORT}\1 --format slack"),  # chosen by the host name
         (r"(?m)^2027.* (1 OOM kill)$", r"...\1..."), (r"(?m)^2027.*$", "..."),
-        (r"\b\d+(\.\d+)?(%|[MG]iB|ms)", "..."), (" 82 ", " 2 "), ("admin@", "root@")]
+        (r"\b\d+(\.\d+)?(%|[MG]iB|ms)", "..."), (" 82 ", " 2 ")]
     with chat_server(hosts) as chat:
         task.run_next("webhook set")
         wait_for("the site", lambda: "Welcome" in task.type("curl -s https://shop.example.com/").stdout, 60)
@@ -110,16 +116,34 @@ def test_monitor_and_alert(task):
 
         task.check(*manuallib.steps(REFERENCE / "monitoring.md")[0])
 
-    hosts.use_sshd()
-    (hosts.base / "client/sudo").symlink_to(task.home / "shoal/build/bin/sudo")
-    config = hosts.base / "sshd_config"
-    config.write_text(config.read_text().replace("PATH=", f"PATH={hosts.base}/client:"))
-    task.env["PATH"] = f"{hosts.base}/client:{task.env['PATH']}"
+    task.use_ssh()
     task.enter = ["nsenter", f"--net={host(hosts, 'hub')}"]
     _, command, shown = task.left.pop(0)
     with on_terminal(task, task.localized(command), r"#login=.*\n") as (_, _, output):
         assert manuallib.matches(shown, output), output
         assert "<html" in task.prepare("curl -qsf --noproxy '*' http://127.0.0.1:8000/ui/")
+
+
+def test_connect_to_a_database(task):
+    task.make_cluster = functools.partial(task.make_cluster, kind=Hosts)
+    hosts = task.start("connect-to-a-database", 1, 1, images=["postgres:17"])
+    task.prepare("shoal node update --availability pause m1")  # The database runs on another server than `shoal`.
+    task.follow("ssh ")
+    task.use_ssh()
+    task.env["PATH"] += f":{outside.conda_program('postgresql@17', 'bin/postgres').parent}"
+    task.enter = ["nsenter", f"--net={host(hosts, 'hub')}"]
+    over_ssh, (_, query, result), with_client = task.left
+    task.left = []
+    for _, command, shown in over_ssh, with_client:
+        with on_terminal(task, task.localized(command), r"Forwarding .*\n") as (process, keyboard, output):
+            assert manuallib.matches(shown, output), output
+            task.check(query, result)
+            if command.startswith("ssh"):
+                keyboard.write(b"\x03")  # ssh passes Ctrl-C to the manager's terminal.
+            else:
+                process.terminate()
+            process.wait(60)
+        assert "Connection refused" in task.type(query).stdout
 
 
 def test_the_metrics_are_served_as_the_reference_shows(task):
