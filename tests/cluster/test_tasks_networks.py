@@ -28,13 +28,15 @@ def write_certificate(task):
 
 
 def test_serve_https(task):
-    swarm = task.start("serve-https", images=["nginx:alpine"])
+    swarm = task.start("serve-https", images=["nginx:alpine", "postgres:17"])
     with Pebble(swarm) as ca:
         ca.point(SITE, node_address("m1"))
         (task.home / "root.pem").write_bytes(ca.root.read_bytes())
         task.replacements += [("--acme-email", " ".join([*ca.flags, "--acme-email"])),
                               (r"198\.51\.100\.0/24", f"{HUB}/32")]
         task.follow("secret create")
+        login = ". ./.env; shoal exec -e PGPASSWORD=$DB_PASSWORD shop_db psql -h tasks.db -U postgres -c 'select 1'"
+        wait_for("the database's password", lambda: task.type(login).returncode == 0, 120, every=0.5)
         assert fetch(swarm, "m1", SITE, tls=False).headers["Location"] == f"https://{SITE}/"
         for until in "secret update", "--trusted-proxy":
             root = write_certificate(task)
@@ -54,6 +56,9 @@ def test_password_protect_a_site(task):
     before = task_ids(swarm, "shop_web")
     for login in "ada:wrong", "bob:battery staple":
         task.check(f"curl -s -o /dev/null -w '%{{http_code}}' --user '{login}' https://{SITE}", "401\n")
+    task.run_next("/admin/orders")
+    task.check(f"curl -s -o /dev/null -w '%{{http_code}}' https://{SITE}", "200\n")
+    task.check("curl -s --user 'ada:correct horse' https://staging.example.com", "<h1>Welcome to nginx!</h1>\n")
     task.follow()
     assert fetch(swarm, "m1", SITE).status == 200
     assert fetch(swarm, "m1", SITE, "/admin").status == 401
