@@ -41,19 +41,32 @@ def test_set_environment_variables(task):
 
 def test_use_secrets(task):
     task.start("use-secrets", images=[NGINX, "postgres:17"])
-    task.follow()
+    task.follow("ALTER USER")
     login = "shoal exec -e PGPASSWORD='{}' shop_db.1 psql -h tasks.db -U postgres -Atc 'select 1'"
     wait_for("the login", lambda: task.type(login.format("correct horse")).stdout == "1\n", 120)
     assert "authentication failed" in task.type(login.format("wrong")).stdout
-    assert not re.search("correct horse|second-key", task.prepare("shoal service inspect shop_db shop_web"))
+    task.follow()
+    wait_for("the new password", lambda: task.type(login.format("battery staple")).stdout == "1\n", 120)
+    assert "authentication failed" in task.type(login.format("correct horse")).stdout
+    assert task.prepare("shoal exec shop_web.1 cat /run/secrets/db_password") == "battery staple"
+    assert not re.search("correct horse|battery staple|second-key",
+                         task.prepare("shoal service inspect shop_db shop_web"))
 
     file = (task.checkout / "compose.yaml").read_text()
     task.write("compose.yaml", file.replace("api_key]", "api_key, smtp_password]").replace(
         "\nsecrets:\n", "\nsecrets:\n  smtp_password: {external: true}\n"))
     task.prepare("shoal stack deploy; printf new | shoal secret update smtp_password -; shoal stack deploy")
     assert task.prepare("shoal exec shop_web.1 cat /run/secrets/smtp_password") == "new"
-    refused = task.type("printf other >db_password.txt; shoal stack deploy")
+
+    fixed = "services: {web: {image: %s, secrets: [key]}}\nsecrets: {key: {file: key.txt}}\n" % NGINX
+    task.write("fixed.yaml", fixed)
+    deploy = "shoal stack deploy -c fixed.yaml fixed"
+    task.prepare(f"printf first >key.txt; {deploy}")
+    refused = task.type(f"printf other >key.txt; {deploy}")
     assert refused.returncode and "shoal.rotate" in refused.stdout, refused.stdout
+    task.write("fixed.yaml", fixed.replace("key.txt", "key.txt, labels: {shoal.rotate: 'true'}"))
+    task.prepare(deploy)
+    assert task.prepare("shoal exec fixed_web.1 cat /run/secrets/key") == "other"
 
 
 def test_mount_config_files(task):
