@@ -64,11 +64,14 @@ def test_back_up_and_restore(task):
     task.prepare("echo another >~/new-password")
     follow_reference(task, "repositories.md")
     task.prepare("mv ~/new-password ~/backup-password")
-    sql(task, "DROP TABLE orders")
+    sql(task, "DROP TABLE orders; ALTER USER postgres PASSWORD 'later'")
     task.run_next("backup restore")
     assert sum_of_orders(task) == 500500
+    login = "shoal exec -e PGPASSWORD=later shop_db psql -h tasks.db -U postgres -c 'SELECT 1'"
+    wait_for("the later password is refused", lambda: "authentication failed" in task.type(login).stdout, 60, every=0.5)
 
-    task.prepare(f"shoal exec shop_web rm {UPLOAD}")
+    task.replacements.append(("5c2e81fa", task.prepare("shoal backup ls --quiet shop_web").split()[0]))
+    task.prepare(f"shoal exec shop_web rm {UPLOAD}; shoal backup run shop_web")  # The newest snapshot lacks the file.
     wait_retention(swarm)
     task.follow("stack deploy staging")
     assert task.prepare("cat invoice.pdf") == "paid"

@@ -1,8 +1,11 @@
 """Runs the task pages on dumps, imports and upgrades, with PostgreSQL 15 and 17 and with MariaDB."""
 
+import functools
+
 import outside
 import pytest
 import tasklib
+from provisionlib import Hosts
 from proxylib import fetch, wait_served
 from repositorylib import snapshots, wait_retention
 from waiting import wait_for
@@ -70,10 +73,13 @@ def test_dump_a_database(task):
     def blog(query):
         return task.prepare(f"shoal exec blog_db mariadb -Ne '{query}'")
 
+    task.make_cluster = functools.partial(task.make_cluster, kind=Hosts)
     swarm = start_shop(task, "dump-a-database", 17)
+    task.use_ssh()
     task.run_next("stack deploy")
     sql(task, "CREATE TABLE orders AS SELECT generate_series(1, 1000) AS id")
-    task.run_next("pg_dump")
+    task.run_next("dump complete")
+    assert "\n999\n1000\n" in (task.checkout / "shop.sql").read_text()
     sql(task, "DELETE FROM orders WHERE id > 10")
     task.follow("pg_restore")
     assert_paused(swarm)
