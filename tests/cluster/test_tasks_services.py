@@ -91,7 +91,10 @@ def test_a_migration_runs_before_the_application_and_a_failed_one_stops_the_rele
     # The job must not become due during the test.
     hour = (time.gmtime().tm_hour + 12) % 24
     task.replacements += [(re.escape("30 2 * * *"), f"30 {hour} * * *"), ("3h12m40s", "...")]
+    task.follow("--force")
+    task.prepare("shoal exec shop_web sh -c 'cd /uploads; touch new.tmp; touch -d 2020-01-01 old.tmp old.jpg'")
     task.follow()
+    assert task.prepare("shoal exec shop_web ls /uploads").split() == ["new.tmp", "old.jpg"]
     migration, = swarm.tasks("m1", "shop_migrate", running=False)
     web, = swarm.tasks("m1", "shop_web")
     assert migration["Status"]["State"] == "complete"
