@@ -20,6 +20,7 @@
 #include "manager/control/volumes/control_mounts.h"
 #include "manager/control/control_spec.h"
 #include "manager/rules/follow/commit_inputs.h"
+#include "manager/rules/proxy/route_restrictions.h"
 #include "manager/rules/stack/plan_index.h"
 #include "manager/rules/stack/removed_services.h"
 #include "manager/rules/service/service_autoscale.h"
@@ -176,6 +177,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 	int rc;
 
 	control_ports_keep(c, s, s->previous_spec);
+	control_routes_keep(c->view, NULL, s->previous_spec, &c->answer->warnings);
 	rc = previous_check(c, s, e);
 	if (rc < 0)
 		return rc;
@@ -351,6 +353,9 @@ static int service_spec_update(struct control *c, struct service *s,
 		control_protection_redeploy(c, s, r, &spec);
 	control_ports_redeploy(c, s, r, &spec);
 	control_routes_redeploy(c, s, r, &spec);
+	if (!r->edits_stored && routes_are_restricted(&s->spec.labels) &&
+	    control_update_is_rollback(c, s, r))
+		control_routes_keep(c->view, NULL, &spec, &c->answer->warnings);
 	rc = control_spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
 	control_isolation_update(c, &s->spec, &spec);

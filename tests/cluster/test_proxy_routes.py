@@ -98,6 +98,31 @@ def test_a_stack_rotates_users_that_its_tasks_never_get(swarm, tmp_path, stack):
     assert not swarm.get("m1", "/secrets", name=stack)
 
 
+def test_a_rollback_keeps_a_password_and_its_secret(swarm, tmp_path):
+    name, public = "guarded.localhost", {"services": {"web": service(host="guarded.localhost")}}
+    guarded = {"services": {"web": service(host=name, auth="users")}, "secrets": {"users": {"file": "users"}}}
+    (tmp_path / "users").write_text(f"ann:{HASH}\n")
+
+    def assert_guarded():
+        spec = swarm.get("m1", "/services/guarded_web")["Spec"]
+        assert spec["Labels"]["shoal.http.auth"] == "guarded_users"
+        assert spec["TaskTemplate"]["ContainerSpec"]["Args"][0] == "sh"
+        wait_served(swarm, "w1", name, status=401)
+        wait_served(swarm, "w1", name, headers=login("ann"))
+
+    deploy(swarm, tmp_path, "guarded", public, "--detach=false")
+    deploy(swarm, tmp_path, "guarded", guarded, "--detach=false")
+    assert "stays restricted by shoal.http.auth" in run(swarm, "stack", "rollback", "--to=1", "guarded")
+    assert_guarded()
+    guarded["services"]["web"]["command"] = ["false"]
+    for action, flags in ("pause", ["--rollback-on-failure"]), ("rollback", []):
+        deploy(swarm, tmp_path, "guarded", public, "--detach=false")
+        wait_served(swarm, "w1", name)
+        guarded["services"]["web"]["deploy"]["update_config"] = {"failure_action": action}
+        deploy(swarm, tmp_path, "guarded", guarded, "--detach=false", *flags, status=1)
+        assert_guarded()
+
+
 def test_an_automatic_rollback_leaves_a_host_with_its_new_owner(swarm, tmp_path):
     deploy(swarm, tmp_path, "auto", {"services": {"a": service(host="moved.localhost")}}, "--detach=false")
     broken = {**service(host="kept.localhost"), "command": ["false"]}

@@ -190,19 +190,25 @@ static bool specs_match(const struct store *view, const struct service_spec *a,
  * for that spec's credentials. Without this mark, an update that changes only labels or that may
  * come from a stack's file counts as deliberate.
  */
-bool control_protection_is_undone(const struct control *c, const struct service *s,
-				  const struct control_request *r)
+bool control_update_is_rollback(const struct control *c, const struct service *s,
+				const struct control_request *r)
 {
 	const struct service_spec *spec = r->service;
 
-	if (c->stack || !spec || !spec->task.container || !s->previous_spec ||
-	    !labels_are_weaker(&s->spec.labels, &spec->labels))
+	if (c->stack || !spec || !spec->task.container || !s->previous_spec)
 		return false;
 	if (!r->update.auth_before &&
 	    (strmap_get(&spec->labels, STACK_IMAGE_LABEL) ||
 	     table_equal(&task_spec_table, &s->spec.task, &s->previous_spec->task)))
 		return false;
 	return specs_match(c->view, spec, s->previous_spec);
+}
+
+bool control_protection_is_undone(const struct control *c, const struct service *s,
+				  const struct control_request *r)
+{
+	return !c->stack && r->service && labels_are_weaker(&s->spec.labels, &r->service->labels) &&
+	       control_update_is_rollback(c, s, r);
 }
 
 void control_protection_keep(const struct service *from, struct service_spec *to,

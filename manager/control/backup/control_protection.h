@@ -13,6 +13,9 @@ void control_protection_prepare(const struct control *c, struct service_spec *sp
 int control_protection_check(struct control *c, const struct service *old,
 			     const struct service_spec *spec, struct err *e);
 
+/* Returns whether the update `r` of `s` is a client's own rollback. */
+bool control_update_is_rollback(const struct control *c, const struct service *s,
+				const struct control_request *r);
 /* Returns whether the update `r` of `s` is a client's own rollback that weakens its labels. */
 bool control_protection_is_undone(const struct control *c, const struct service *s,
 				  const struct control_request *r);

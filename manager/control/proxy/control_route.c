@@ -5,8 +5,10 @@
 
 #include <string.h>
 
+#include "base/str.h"
 #include "manager/access/access.h"
 #include "manager/rules/proxy/proxy_routes.h"
+#include "manager/rules/proxy/route_restrictions.h"
 #include "manager/rules/service/service_check.h"
 #include "manager/store/store_index.h"
 #include "model/proxy/users.h"
@@ -232,6 +234,24 @@ void control_routes_redeploy(struct control *c, const struct service *s,
 		spec->routes_added =
 			s->spec.routes_added && route_labels_equal(&s->spec.labels, &spec->labels);
 	}
+}
+
+void control_routes_keep(const struct store *view, const struct stack_content *stack,
+			 struct service_spec *spec, struct strs *warnings)
+{
+	CLEANUP(strmap_done) struct strmap before = {0};
+	struct strmap after;
+
+	route_labels_copy(&before, &spec->labels);
+	route_restrictions_keep(view, stack, spec);
+	after = route_labels(&spec->labels);
+	LIST_EACH (l, &after)
+		if (routes_are_restricted(&(struct strmap){l, 1}) &&
+		    !str_same(l->value, strmap_get(&before, l->key)))
+			*LIST_ADD(warnings) = xasprintf(
+				"the route of service %s stays restricted by %s=%.200s; to open "
+				"it, run `shoal service update --label-rm %s %s`",
+				spec->name, l->key, l->value, l->key, spec->name);
 }
 
 int control_route_rotation_check(const struct control *c, const char *name,

@@ -23,6 +23,9 @@ bool control_routes_are_reassigned(const struct control *c, const struct strmap 
  */
 void control_routes_redeploy(struct control *c, const struct service *s,
 			     const struct control_request *r, struct service_spec *spec);
+/* Calls route_restrictions_keep(), and reports the restrictions that `spec` has got. */
+void control_routes_keep(const struct store *view, const struct stack_content *stack,
+			 struct service_spec *spec, struct strs *warnings);
 /* Refuses new content for the secret `name` that a route which uses it could not read. */
 int control_route_rotation_check(const struct control *c, const char *name,
 				 const struct bytes *data, struct err *e);

@@ -94,6 +94,8 @@ void stack_services_apply(struct stack_change *x);
 
 /* Gives a service of a rollback the protection that a removed service gave its volumes. */
 void stack_protection_inherit(struct stack_change *x, struct service_spec *spec);
+/* Gives a service of a rollback the restrictions that its hosts had in the stack just before. */
+void stack_route_restrictions_inherit(struct stack_change *x, struct service_spec *spec);
 /* Warns about the volumes of pruned services that stay in use with weaker protection. */
 void stack_protection_warn(struct stack_change *x);
 /* Refuses to replace a service under another name if the data in its unnamed volumes stays behind.

@@ -272,3 +272,11 @@ void stack_protection_inherit(struct stack_change *x, struct service_spec *spec)
 	}
 	warnings_note(x, spec->name, &warnings);
 }
+
+void stack_route_restrictions_inherit(struct stack_change *x, struct service_spec *spec)
+{
+	CLEANUP(strs_done) struct strs warnings = {0};
+
+	control_routes_keep(x->control->view, x->content, spec, &warnings);
+	warnings_note(x, spec->name, &warnings);
+}

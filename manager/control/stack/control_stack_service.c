@@ -531,8 +531,10 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 	references_resolve(x, spec);
 	if (old && shown != &old->o)
 		store_branch_replace(x->view, shown, &old->o);
-	if (x->target)
+	if (x->target) {
 		stack_protection_inherit(x, spec);
+		stack_route_restrictions_inherit(x, spec);
+	}
 	migration_image_share(x, old, spec);
 	if (old)
 		stack_update_prepare(x, old, &part);

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "manager/rules/proxy/proxy_routes.h"
+#include "manager/rules/proxy/route_restrictions.h"
 #include "manager/rules/service/service_autoscale.h"
 #include "manager/rules/update/service_good.h"
 #include "manager/rules/update/service_history.h"
@@ -376,6 +377,7 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	canary_labels_keep(s, to);
 	(void)service_protection_keep(s, to);
 	port_restrictions_keep(s, to);
+	route_restrictions_keep(view, NULL, to);
 	retention_start_update(view, &s->retention_start, s,
 			       &(struct service){.spec = *to, .facts = s->facts}, false);
 	spec_set(s, to, &saved, view, now_ns, out);

@@ -452,6 +452,131 @@ static void a_named_route_holds_a_valid_secret_of_its_stack(void **state)
 		     "service: shop_web");
 }
 
+#define OFFICE AND("allow", "10.1.0.0/16")
+#define ADMIN_AT(host) AND("admin.host", host) AND("admin.path", "/admin")
+
+/* Compares a route label of a service. A NULL `value` stands for none. */
+static void assert_label(const char *service, const char *label, const char *value)
+{
+	auto_free char *key = xasprintf(HTTP_LABEL ".%s", label);
+
+	assert_string_equal(str_or_empty(strmap_get(&service_of(service)->spec.labels, key)),
+			    str_or_empty(value));
+}
+
+static void roll_back_between(const char *older, const char *current)
+{
+	if (service_of("shop_web"))
+		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+	assert_done(deploy(ADMIN, older));
+	assert_done(deploy(ADMIN, current));
+	assert_done(roll_back(ADMIN));
+	assert_int_equal(route_status("shop_web"), 1);
+}
+
+static void a_rollback_keeps_the_restrictions_of_a_host(void **state)
+{
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHOP_USERS, USER("ann")));
+	roll_back_between(WEB_AT(HOST("a.com") AND("port", "81")),
+			  WEB_AT(HOST("a.com") AND("auth", "users") OFFICE));
+	assert_label("shop_web", "port", "81");
+	assert_label("shop_web", "auth", "shop_users");
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") AND("port", "81"))));
+	assert_label("shop_web", "auth", NULL);
+	roll_back_between(WEB_AT(HOST("a.com") AND("auth", "users")), WEB_AT(HOST("a.com")));
+	assert_label("shop_web", "auth", "shop_users");
+
+	/* Hosts and paths match, and not the names of routes. */
+	roll_back_between(WEB_AT(HOST("x.a.com") AND("path", "/api")),
+			  WEB_AT(NAMED("*.a.com") AND("ui.auth", "users")));
+	assert_label("shop_web", "auth", "shop_users");
+	roll_back_between(WEB_AT(HOST("a.com")), WEB_AT(HOST("b.com") OFFICE));
+	assert_label("shop_web", "allow", NULL);
+
+	roll_back_between(WEB_AT(HOST("a.com") AND("allow", "10.0.0.0/8")),
+			  WEB_AT(HOST("a.com") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	roll_back_between(WEB_AT(HOST("a.com") OFFICE),
+			  WEB_AT(HOST("a.com") AND("allow", "10.0.0.0/8")));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+}
+
+static void a_rollback_keeps_a_restricted_path_apart(void **state)
+{
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHOP_USERS, USER("ann")));
+	roll_back_between(WEB_AT(HOST("a.com") AND("port", "81")),
+			  WEB_AT(HOST("a.com") ADMIN_AT("a.com") AND("admin.auth", "users")));
+	assert_label("shop_web", "auth", NULL);
+	assert_label("shop_web", "admin.path", "/admin");
+	assert_label("shop_web", "admin.port", "81");
+	assert_label("shop_web", "admin.auth", "shop_users");
+
+	roll_back_between(WEB_AT(HOST("*.a.com")), WEB_AT(HOST("x.a.com") OFFICE));
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "restricted-1.host", "x.a.com");
+	assert_label("shop_web", "restricted-1.allow", "10.1.0.0/16");
+
+	roll_back_between(WEB_AT(HOST("a.com") AND("path", "/app") AND("strip-path", "true")),
+			  WEB_AT(HOST("a.com") AND("path", "/app/admin") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+}
+
+static void automatic_rollbacks_and_those_of_clients_keep_restrictions(void **state)
+{
+	struct changes out;
+	struct service *s;
+
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com"))));
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") OFFICE)));
+	s = object_clone(&service_of("shop_web")->o);
+	assert_done(ask_as(ADMIN, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
+							   .id = s->o.id,
+							   .version = s->o.version.index,
+							   .service = s->previous_spec,
+							   .update.auth_before = true}));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	changes_init(&out);
+	service_spec_roll_back(s, false, store, s->o.updated, &out);
+	assert_true(label_is(&s->spec.labels, HTTP_ALLOW_LABEL, "10.1.0.0/16"));
+	changes_done(&out);
+	object_free(&s->o);
+}
+
+static void stack_roll_back_to(uint64_t version)
+{
+	struct stack_request r = {.name = unconst("shop"), .to_version = version};
+
+	assert_done(
+		ask_as("ci", (struct control_request){.op = CONTROL_STACK_ROLLBACK, .stack = &r}));
+}
+
+static void the_rollback_of_a_stack_keeps_restrictions_across_services(void **state)
+{
+	const char *const api = API_AT(HOST("a.com") AND("path", "/api"));
+
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_done(secret_put("ci", KIND_SECRET, SHOP_USERS, USER("ann")));
+	assert_true(stack_changes(WEB_AT(HOST("a.com") AND("port", "81")), api, NULL));
+	assert_true(stack_changes(WEB_AT(HOST("a.com") AND("auth", "users")), api, NULL));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "port", "81");
+	assert_label("shop_web", "auth", "shop_users");
+	assert_label("shop_api", "auth", NULL);
+
+	/* The site has moved to the other service, and has a further restricted path. */
+	assert_true(stack_changes(
+		WEB_AT(""),
+		API_AT(HOST("a.com") OFFICE ADMIN_AT("a.com") AND("admin.auth", "users") AND(
+			"v1.host", "a.com") AND("v1.path", "/api") AND("v1.auth", "users")),
+		NULL));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_label("shop_web", "admin.auth", "shop_users");
+	assert_label("shop_web", "v1.host", NULL);
+	assert_label("shop_api", "auth", "shop_users");
+}
+
 #define RIG_TEST(f) cmocka_unit_test_setup_teardown(f, setup, rig_down)
 
 int main(void)
@@ -480,6 +605,10 @@ int main(void)
 		RIG_TEST(an_automatic_rollback_gives_no_host_the_port_of_another_route),
 		RIG_TEST(a_named_route_needs_the_same_grants),
 		RIG_TEST(a_named_route_holds_a_valid_secret_of_its_stack),
+		RIG_TEST(a_rollback_keeps_the_restrictions_of_a_host),
+		RIG_TEST(a_rollback_keeps_a_restricted_path_apart),
+		RIG_TEST(automatic_rollbacks_and_those_of_clients_keep_restrictions),
+		RIG_TEST(the_rollback_of_a_stack_keeps_restrictions_across_services),
 	};
 
 	return RUN_TESTS(tests);

@@ -1,0 +1,23 @@
+/*
+ * Keeping the restrictions of HTTP routes in a rollback.
+ *
+ * The labels shoal.http.auth and shoal.http.allow restrict a route. The spec that a rollback
+ * restores may be older than these labels, although nobody wants the site open. Routes are matched
+ * by the hosts and paths that they serve, because their names and even their services can change.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/swarm/service.h"
+#include "model/swarm/stack/stack_record.h"
+
+/* Returns whether any route in the labels has a password or allowed addresses. */
+bool routes_are_restricted(const struct strmap *labels);
+/*
+ * Gives the routes of `to`, the target of a rollback, the restrictions that their hosts and paths
+ * have in `view`. A restricted path that `to` serves only as part of a wider route gets a route of
+ * its own. `stack` is the target of a stack's rollback, in which the routes of the stack's other
+ * services count too, or else NULL.
+ */
+void route_restrictions_keep(const struct store *view, const struct stack_content *stack,
+			     struct service_spec *to);
