@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "cli/spec/spec_flags.h"
+#include "model/compose/stack.h"
 #include "model/service/service_security.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
@@ -289,7 +290,9 @@ static int labels_apply(struct service_spec *s, const struct flags *f, struct er
 	for (const struct label_flag *row = label_flags; row->label; row++)
 		if (flag_is_set(f, row->flag))
 			label_default_drop(s, label_find(row->label));
-	if (!strmap_get(&s->labels, UPDATE_DEADLINE_LABEL))
+	/* A stack's file lacks the default, so its next deployment would report a change. */
+	if (!strmap_get(&s->labels, UPDATE_DEADLINE_LABEL) &&
+	    !strmap_get(&s->labels, STACK_IMAGE_LABEL))
 		strmap_set(&s->labels, UPDATE_DEADLINE_LABEL, UPDATE_DEADLINE_DEFAULT);
 	return service_autoscale(&s->labels, f, e);
 }

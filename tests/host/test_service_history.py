@@ -114,6 +114,7 @@ def test_a_stack_deployment_warns_if_it_resumes_a_job(d, tmp_path):
     deploy = "stack", "deploy", "-d", "--resolve-image=never", "-c", file, "nightly"
     assert "no longer" not in shoal(d, *deploy)
     shoal(d, "service", "update", "-d", "--cron-suspend", "nightly_job")
+    assert "shoal.update.deadline" not in d.local("GET", "/services/nightly_job").json["Spec"]["Labels"]
     assert "job nightly_job is no longer suspended" in shoal(d, *deploy)
     shoal(d, "stack", "rm", "nightly")
 
