@@ -15,6 +15,7 @@
 #include "manager/rules/service/service_global.h"
 #include "manager/rules/update/service_targets.h"
 #include "manager/rules/stack/stack_state.h"
+#include "manager/rules/volumes/service_sticky.h"
 #include "manager/rules/volumes/slot_volumes.h"
 #include "model/problem/reason.h"
 #include "model/service/schedule.h"
@@ -76,8 +77,9 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 	}
 	if (t->global && quota_permits_node(v->quota, store_node(v->store, t->node)))
 		v->abandoned += global_task_is_unreplaced(v->store, s, t, visits);
+	/* A change does not start a scheduled job, so its latest run may have another template. */
 	if (t->template_version != s->template_version &&
-	    t->template_version != service_regular_template(s))
+	    t->template_version != service_regular_template(s) && !schedule_is_set(&s->spec))
 		return;
 	/* A rollback may return to a template that had failures before. */
 	if (task_ended_ns(t) < deployed_ns(s))
@@ -177,6 +179,16 @@ static void recovery_advise(const struct service_survey *v, const struct task *t
 	ret->draft.advice = ret->advice;
 }
 
+/* Returns whether the task waits for a node that has left the swarm, and so cannot come back. */
+static bool waits_for_removed_node(const struct service_survey *v, const struct task *t)
+{
+	const char *node = str_same(t->status.reason, REASON_STICKY_NODE)
+				   ? sticky_node(v->service->sticky, task_data_slot(t))
+				   : NULL;
+
+	return node && !store_node(v->store, node);
+}
+
 static void task_blame(const struct service_survey *v, const struct task *t, struct finding *ret)
 {
 	const struct node *n = t->node ? store_node(v->store, t->node) : NULL;
@@ -212,6 +224,8 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 	ret->draft.task = t->o.id;
 	if (t == v->lost)
 		recovery_advise(v, t, ret);
+	else if (waits_for_removed_node(v, t))
+		ret->draft.advice = "Give the slot another node, as the message describes.";
 }
 
 /* Returns the task that shows why tasks are waiting, or NULL if they are simply starting. */

@@ -347,6 +347,32 @@ static void a_run_is_stopped_at_its_timeout_and_not_retried(void **state)
 	}
 }
 
+static enum task_state fate_fails(struct controllers *c, const struct task *t)
+{
+	return t->desired == TASK_READY ? TASK_READY : TASK_FAILED;
+}
+
+static void a_failed_run_stays_a_problem_after_a_change_until_the_next_run(void **state)
+{
+	struct controllers *c = two_nodes();
+	struct service *s = job(c, "@hourly", NULL);
+
+	(void)service_restart(s, RESTART_NONE, 0, 0, 0);
+	c->fate = fate_fails;
+	service_add(c, s);
+	controllers_pass(c, 61 * MINUTE);
+	assert_string_equal(problems(c), "!job-failed:exited");
+	s = controllers_edit(c, KIND_SERVICE, "job");
+	service_constrain(s, "node.id==n2");
+	service_change(c, s);
+	c->fate = NULL;
+	controllers_pass(c, 30 * MINUTE);
+	assert_string_equal(problems(c), "!job-failed:exited");
+	controllers_pass(c, 30 * MINUTE);
+	assert_string_equal(problems(c), "");
+	controllers_free(c);
+}
+
 static void a_run_that_finds_no_node_times_out(void **state)
 {
 	struct controllers *c = two_nodes();
@@ -446,6 +472,7 @@ int main(void)
 		TEST(a_skipped_run_is_a_problem_until_the_next_one),
 		TEST(missed_runs_are_listed_although_the_latest_was_on_time),
 		TEST(a_run_is_stopped_at_its_timeout_and_not_retried),
+		TEST(a_failed_run_stays_a_problem_after_a_change_until_the_next_run),
 		TEST(a_run_that_finds_no_node_times_out),
 		TEST(a_step_of_the_clocks_stops_no_run),
 		TEST(a_timeout_of_one_period_skips_no_run),

@@ -8,6 +8,7 @@
 #include "unit/manager/controller/controllers.h"
 
 #include "base/limits/swarm/service.h"
+#include "manager/problems/service_problems.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 
@@ -103,6 +104,16 @@ static void other_tasks_move_at_once(void **state)
 	controllers_free(c);
 }
 
+static void assert_advises(const struct controllers *c, const char *text)
+{
+	struct problem_list list = {0};
+
+	service_problems(c->store, store_service(c->store, "db"), c->now, &list);
+	assert_int_equal(list.problems.n, 1);
+	assert_non_null(strstr(list.problems.v[0].advice, text));
+	table_done(&problem_list_table, &list);
+}
+
 static void a_sticky_task_waits_for_its_node(void **state)
 {
 	struct controllers *c = cluster("true");
@@ -116,9 +127,11 @@ static void a_sticky_task_waits_for_its_node(void **state)
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
 	controllers_pass(c, MINUTE);
 	assert_waits(c, "it is drained");
+	assert_advises(c, "Bring the slot's node back");
 	controllers_delete(c, KIND_NODE, "n1");
 	controllers_pass(c, MINUTE);
 	assert_waits(c, "it was removed");
+	assert_advises(c, "Give the slot another node");
 	controllers_free(c);
 }
 
