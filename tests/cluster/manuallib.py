@@ -63,7 +63,7 @@ VARYING = [
     (r"\([\d.]+[kMGT]?B\)", "(SIZE)"),
     (r"(a recovery takes|\(restore|, start) [\d.ms]+", r"\1 DURATION"),
     (r"\b(\d+m)?\d+s\b", "AGE"),
-    (r"(downtime was|failover took) \S+", r"\1 DURATION"),
+    (r"(downtime was|failover took|restore took) \S+", r"\1 DURATION"),
     (r"\b\d+\.\d+\.\d+\.\d+\b", "ADDRESS"),
     (r"\b\d+\.\d+\.\d+\b", "VERSION"),
     (r"\b(has|needs|up to) [\d.]+[kMGT]?B\b", r"\1 SIZE"),

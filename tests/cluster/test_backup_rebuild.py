@@ -95,7 +95,8 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
             assert "restored already" in again.stdout.readline()
             assert "It came from snapshot" in again.stdout.readline()
             join(swarm, "w2", "m2")
-            assert "shop_db.1: runs on node w2" in again.communicate(timeout=LONG_S)[0] and again.returncode == 0
+            assert "shop_db.1: runs on node w2; the restore took" in again.communicate(timeout=LONG_S)[0]
+            assert again.returncode == 0
         finally:
             again.kill()
     assert wait_for("a start", log.read_text) == f"{SECRET}/orders\n"

@@ -196,7 +196,19 @@ static int task_check(struct follower *x, const struct slot_view *v,
 		       next->status.err ? ": " : "", str_or_empty(next->status.err));
 }
 
-/* Like task_check(), but sets the time for which the operation kept the task from running. */
+/*
+ * Returns whether the operation restores a slot away from its node. Such a slot has usually been
+ * down since long before, so the operation's times do not give its downtime.
+ */
+static bool restores_elsewhere(const struct slot_operation *op)
+{
+	return op->kind == OPERATION_RESTORE && !str_same(op->from, op->to);
+}
+
+/*
+ * Like task_check(), but sets the time for which the operation kept the task from running, or the
+ * whole time of a restore elsewhere.
+ */
 static int task_await(struct follower *x, const struct slot_view *v, int64_t *ret_down_ns,
 		      struct err *e)
 {
@@ -213,7 +225,8 @@ static int task_await(struct follower *x, const struct slot_view *v, int64_t *re
 	if (rc == 0)
 		rc = task_check(x, v, &tasks, &t, e);
 	if (t && op->stopped) /* the task's time is by its node's clock */
-		*ret_down_ns = MIN_OF(MAX_OF(t->status.timestamp, op->ended), v->now) - op->stopped;
+		*ret_down_ns = MIN_OF(MAX_OF(t->status.timestamp, op->ended), v->now) -
+			       (restores_elsewhere(op) ? op->started : op->stopped);
 	table_done(&list_task_view_table, &tasks);
 	return rc;
 }
@@ -252,6 +265,7 @@ static int result_await(struct follower *x, const struct slot_view *v, const cha
 	if (v->wanted)
 		follower_print(x, x->c->out, "%s: runs on node %s; %s %s", name, node,
 			       op->kind == OPERATION_FAILOVER ? "the failover took"
+			       : restores_elsewhere(op)       ? "the restore took"
 							      : "its downtime was",
 			       down);
 	return 1;
