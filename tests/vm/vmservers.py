@@ -2,20 +2,25 @@
 Two Debian 13 servers as its installer leaves them, on the LAN of vmsite.py's router.
 
 They use ifupdown, which takes the network down at shutdown; systemd-networkd would leave the addresses in place and
-hide a wrong order. Each has ufw, an SSH server, an empty second disk, and an NFS server for the other one. /shoal holds
-the package of the previous release, and in dist/ that of this build.
+hide a wrong order. Each has ufw, git, an SSH server, an empty second disk, and an NFS server for the other one. /shoal
+holds the package of the previous release, in dist/ that of this build, and the files of an image with Redis.
 """
 
 import contextlib
+import http.server
 import os
+import re
 import shutil
 import socket
 import subprocess
 import sys
+import tarfile
 import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
+from registrylib import listen_in
 from releases import PREVIOUS_RELEASE
 from waiting import wait_for
 
@@ -25,21 +30,25 @@ import vmlib
 import vmrelease
 import vmsite
 
-sys.path.append(str(vmimage.TOP / "tests/host"))
+sys.path += [str(vmimage.TOP / "tests/host"), str(vmimage.TOP / "tests/cluster")]
 import cgrouplib  # noqa: E402
+import storagelib  # noqa: E402
 
 DEBIAN = "trixie"
-PACKAGES = ("busybox-static", "e2fsprogs", "ifupdown", "iptables", "libpam-systemd", "nfs-kernel-server",
+PACKAGES = ("busybox-static", "e2fsprogs", "git", "ifupdown", "iptables", "libpam-systemd", "nfs-kernel-server",
             "openssh-client", "openssh-server", "tzdata", "ufw")
 SECOND_DISK = "/dev/vdb"
 EXPORT = "/srv/share"
 RECORDER_PORT = 7000
+REPOSITORY_PORT = 8000
 
 
 def missing():
     """Returns the reason why the servers cannot run here, or None."""
     if not os.path.exists("/dev/net/tun"):
         return "needs /dev/net/tun"
+    if not shutil.which("redis-server"):
+        return "needs redis-server (deploy/deps --tests)"
     if subprocess.run(["git", "-C", vmimage.TOP, "cat-file", "-e", PREVIOUS_RELEASE], capture_output=True).returncode:
         return f"needs the commit {PREVIOUS_RELEASE}; run git fetch --unshallow"
     return vmlib.missing(vmdisk.recipe(DEBIAN, PACKAGES))
@@ -57,6 +66,54 @@ def previous_package():
         shutil.rmtree(source)
 
     return vmimage.kept(("package", PREVIOUS_RELEASE), build) / "shoal.deb"
+
+
+def write_redis_files(path):
+    """Writes an archive for `shoal import` with the host's Redis, its libraries and BusyBox."""
+    redis = shutil.which("redis-server")
+    files = {library: library for library in re.findall(r"(/\S+) \(0x", vmimage.call("ldd", redis))}
+    with tarfile.open(path, "w", dereference=True) as archive:
+        for name, source in {**files, "bin/redis-server": redis, "bin/busybox": shutil.which("busybox")}.items():
+            archive.add(source, name)
+
+
+def serve_repository(router, directory):
+    """Serves a directory to restic from the router. Returns the repository's URL."""
+    server = http.server.ThreadingHTTPServer(None, storagelib.RestHandler, bind_and_activate=False)
+    server.repository = SimpleNamespace(path=directory, intercept=lambda *request: None)
+    server.socket.close()
+    server.socket = router.stack.enter_context(listen_in(router.network, vmsite.ROUTER, REPOSITORY_PORT))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    router.stack.callback(server.shutdown)
+    return f"rest:http://user:{storagelib.SECRET}@{vmsite.ROUTER}:{REPOSITORY_PORT}/"
+
+
+class Redis(contextlib.AbstractContextManager):
+    """A connection from the router to the Redis behind a server's published port. Failures raise OSError."""
+
+    def __init__(self, router, server, port):
+        with router.socket(socket.AF_INET, socket.SOCK_STREAM) as connection:
+            connection.settimeout(60)
+            connection.connect((server.address(4), port))
+            self.stream = connection.makefile("rw")
+
+    def __exit__(self, *error):
+        self.stream.close()
+
+    def number(self, command, kind):
+        """Sends a command, and returns the number in the first line of a response of that kind."""
+        print(command, file=self.stream, flush=True)
+        line = self.stream.readline()
+        if not line.startswith(kind):
+            raise ConnectionError(f"the response to {command} is {line!r}")
+        return int(line[1:])
+
+    def append(self, row):
+        self.number(f"RPUSH rows {row}", ":")
+
+    def rows(self):
+        """Returns all rows. In the response, a line with its length precedes each."""
+        return [self.stream.readline().strip() for _ in range(2 * self.number("LRANGE rows 0 -1", "*"))][1::2]
 
 
 class Recorder:
@@ -92,6 +149,7 @@ class Server(vmsite.Node):
 
     def add(self, into):
         shutil.copy(previous_package(), into / "previous.deb")
+        write_redis_files(into / "redis.tar")
         (into / "dist").mkdir()
         shutil.copy(vmrelease.find("*amd64.deb"), into / "dist")
 

@@ -44,6 +44,7 @@ class Router:
         self.process = stack.enter_context(subprocess.Popen(
             ["unshare", "--net", "sh", "-c", "echo up; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         assert self.process.stdout.readline() == b"up\n"
+        self.network = f"/proc/{self.process.pid}/ns/net"
         self.sh(f"ip link set lo up; ip link add lan type bridge; ip link set lan up; ip addr add {ROUTER}/24 dev lan; "
                 f"ip addr add {VPN_DNS}/24 dev lan; ip addr add {ROUTER6}/64 dev lan nodad")
 
