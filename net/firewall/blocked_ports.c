@@ -62,6 +62,7 @@ static enum verdict chain_verdict(const struct examination *x, const json_t *rul
 	const struct verdict_packet p = {.in = a->device,
 					 .ipv6 = a->ip.family == AF_INET6,
 					 .to = a->ip,
+					 .to_local = true,
 					 .protocol = x->protocol,
 					 .port = port,
 					 .last_alike = port == x->listener->ports[0] ? x->last_alike

@@ -102,6 +102,12 @@ static json_t *match_new(const char *family, const char *option, char *value, bo
 	} else if (is_one_of(option, " --ctstate --state ")) {
 		left = json_pack("{s:{s:s}}", "ct", "key", "state");
 		right = names_value(value);
+	} else if (strcmp(option, "--dst-type") == 0) {
+		left = json_pack("{s:{s:s,s:[s]}}", "fib", "result", "type", "flags", "daddr");
+		right = names_value(value);
+	} else if (strcmp(option, "--rt-type") == 0) {
+		left = json_pack("{s:{s:s,s:s}}", "exthdr", "name", "rt", "field", "type");
+		right = json_integer(strtol(value, NULL, 10));
 	} else {
 		return NULL;
 	}
@@ -141,7 +147,7 @@ static json_t *statements_new(const char *family, const struct strs *words)
 		/* These modules match every packet unless one of their options follows. */
 		if (strcmp(option, "--comment") == 0 ||
 		    (strcmp(option, "-m") == 0 &&
-		     is_one_of(value, " tcp udp multiport conntrack state comment "))) {
+		     is_one_of(value, " tcp udp multiport conntrack state addrtype comment "))) {
 			i++;
 			continue;
 		}

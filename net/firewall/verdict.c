@@ -9,6 +9,7 @@
 
 #include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "base/str.h"
 
 #define DEPTH_MAX 16 /* the kernel's limit for nested jumps */
 
@@ -120,6 +121,19 @@ static enum truth meta_is(const struct verdict_packet *p, const char *key, const
 	return strcmp(key, "protocol") == 0 ? value_is(p->ipv6 ? "ip6" : "ip", NULL, want) : MAYBE;
 }
 
+/* Evaluates `fib daddr type`. With other flags, the result also depends on routes. */
+static enum truth fib_is(const struct verdict_packet *p, const json_t *fib, const json_t *want)
+{
+	const json_t *flags = json_object_get(fib, "flags");
+	const char *flag =
+		json_string_value(json_array_size(flags) == 1 ? json_array_get(flags, 0) : flags);
+
+	if (!p->to_local || !str_same(flag, "daddr") ||
+	    strcmp(verdict_text(fib, "result"), "type") != 0)
+		return MAYBE;
+	return value_is("local", NULL, want);
+}
+
 /* Returns whether the packet lacks the header. Even a negated match then fails. */
 static bool payload_is_absent(const struct verdict_packet *p, const json_t *left)
 {
@@ -174,13 +188,16 @@ static enum truth payload_is(const struct verdict_packet *p, const json_t *left,
 static enum truth left_is(const struct verdict_packet *p, const json_t *left, const json_t *want)
 {
 	const json_t *meta = json_object_get(left, "meta"), *ct = json_object_get(left, "ct"),
-		     *payload = json_object_get(left, "payload");
+		     *payload = json_object_get(left, "payload"),
+		     *fib = json_object_get(left, "fib");
 	const char *key = verdict_text(ct, "key");
 
 	if (meta)
 		return meta_is(p, verdict_text(meta, "key"), want);
 	if (payload)
 		return payload_is(p, payload, want);
+	if (fib)
+		return fib_is(p, fib, want);
 	if (strcmp(key, "state") == 0 &&
 	    value_is(p->reply ? "established" : "new", NULL, want) == YES)
 		return YES;
@@ -191,10 +208,13 @@ static enum truth left_is(const struct verdict_packet *p, const json_t *left, co
 
 static enum truth match_is(const struct verdict_packet *p, const json_t *match)
 {
-	enum truth t = left_is(p, json_object_get(match, "left"), json_object_get(match, "right"));
+	const json_t *left = json_object_get(match, "left");
+	enum truth t = left_is(p, left, json_object_get(match, "right"));
 	const char *op = verdict_text(match, "op");
 
-	if (payload_is_absent(p, json_object_get(json_object_get(match, "left"), "payload")))
+	/* An ordinary packet has no IPv6 extension header, so no match on a field of one holds. */
+	if (payload_is_absent(p, json_object_get(left, "payload")) ||
+	    json_object_get(json_object_get(left, "exthdr"), "field"))
 		return NO;
 	if (strcmp(op, "!=") == 0)
 		return t == MAYBE ? MAYBE : t == YES ? NO : YES;

@@ -19,6 +19,7 @@ struct verdict_packet {
 	struct net_ip from, to;
 	const char *protocol;
 	unsigned port; /* destination port */
+	bool to_local; /* the destination is known to be an address of this host */
 	bool dnat;     /* the connection's destination was translated */
 	bool reply;    /* false for the first packet of a connection */
 	/* The client is in no rule's list of sources, unless that rule also names the port. */

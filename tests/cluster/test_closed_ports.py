@@ -4,6 +4,7 @@ A node's firewall decides who reaches its published ports. Only w1 has a firewal
 The tests check a table from another host: the firewall's states, against each kind of port, protocol and family.
 """
 
+import contextlib
 import itertools
 import shlex
 import shutil
@@ -332,6 +333,27 @@ def test_the_check_fails_while_a_port_in_use_would_close(swarm):
 
 
 @pytest.mark.peers
+@pytest.mark.parametrize("firewall", ["ufw", "firewalld"])
+def test_the_check_passes_once_its_remedies_are_followed(swarm, tmp_path, firewall):
+    def remedies():
+        return [text.split("`")[1] for level, text in check(swarm) if level == "error"]
+
+    succeed(swarm, "w1", "run", "--detach", "--stop-signal=KILL", "--publish=8081:80", IMAGE)
+    swarm.tool("stop", "w1")
+    with contextlib.ExitStack() as stack:
+        if firewall == "ufw":
+            program = real_ufw(host(swarm, "w1"), tmp_path / "ufw")
+            program("--force", "enable")
+        else:
+            program = stack.enter_context(real_firewalld(host(swarm, "w1"), tmp_path))
+        (remedy,) = remedies()
+        for command in remedy.split(" && "):
+            program(*command.split()[1:])
+        assert not remedies(), check(swarm)
+        swarm.tool("start", "w1")
+
+
+@pytest.mark.peers
 def test_an_upgrade_from_0_4_0_closes_only_what_the_check_has_named(make_cluster, tmp_path):
     programs = tmp_path / "bin"
     shutil.copytree(outside.release_programs("1d3b3e51"), programs)
@@ -345,6 +367,7 @@ def test_an_upgrade_from_0_4_0_closes_only_what_the_check_has_named(make_cluster
     assert commands == [f"ufw allow {port}/{protocol}" for port in sorted(ALL) for protocol in ("tcp", "udp")]
     for command in commands[2:]:
         ufw(*command.split()[1:])
+    assert [text.split("`")[1] for level, text in check(swarm) if level == "error"] == commands[:2]
     shutil.rmtree(programs)
     shutil.copytree(BIN, programs)
     with dial(host(swarm, "hub"), W1, 5432) as connection:
