@@ -18,7 +18,7 @@ from types import SimpleNamespace
 
 import pytest
 from gitlib import GitRepository, HttpsServer
-from waiting import let_pass
+from waiting import let_pass, wait_for
 
 import vmlib
 import vmservers
@@ -379,9 +379,13 @@ def test_a_new_server_rebuilds_the_swarm_from_the_backups_of_the_previous_releas
         server.set_up()
         server.sh("apt-get install --yes /shoal/dist/*.deb")
         flags = repository_flags(server, router, previous.backups)
-        print(server.sh(f"timeout 900 shoal backup rebuild {flags} --advertise-addr {server.address(4)} 2>&1; echo $?"))
-        assert previous.rows and set(previous.rows) <= set(rows_of(router, server, ORDERS_PORT))
-        assert page_of(router, server, HOST_PORT) == page_of(router, server, WEB_PORT) == "hello"
+        report = server.sh(f"shoal backup rebuild {flags} --advertise-addr {server.address(4)}")
+        for port in HOST_PORT, WEB_PORT:
+            assert wait_for(f"a page on {port}", partial(page_of, router, server, port), vmsite.SLOW_S, 3) == "hello"
+        rows = wait_for("Redis responds", lambda: rows_of(router, server, ORDERS_PORT), vmsite.SLOW_S, 3)
+        assert previous.rows and set(previous.rows) <= set(rows)
+        # The previous release could not back up a service without labels, which must not start empty.
+        assert "shop_ledger.1 has no backup, and waits" in report and not container_of(server, "shop_ledger")
         assert [follow["Stack"] for follow in server.get("/follows")] == ["shop"]
 
 
