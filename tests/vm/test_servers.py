@@ -12,6 +12,7 @@ import json
 import re
 import shutil
 import threading
+import time
 from datetime import datetime
 from functools import partial
 from types import SimpleNamespace
@@ -133,15 +134,18 @@ def wait_settled(servers):
 
 @contextlib.contextmanager
 def repeating(function):
-    """Calls a function twice a second in a thread. Yields the list of its results and of its OSErrors."""
+    """Calls a function up to twice a second in a thread. Yields the list of its results and of its OSErrors."""
     results, done = [], threading.Event()
 
     def run():
-        while not done.wait(0.5):
+        pause = 0.5
+        while not done.wait(pause):
+            start = time.monotonic()
             try:
                 results.append(function())
             except OSError as error:
                 results.append(error)
+            pause = max(0.5, 4 * (time.monotonic() - start))  # On a busy host, the clients would starve the daemons.
 
     client = threading.Thread(target=run)
     client.start()
@@ -157,7 +161,7 @@ def page_of(router, server, port):
 
 
 def requests_to(servers, server, port=WEB_PORT):
-    """Requests a page from a server twice a second. Yields the list of the results."""
+    """Requests a page from a server repeatedly. Yields the list of the results."""
     return repeating(lambda: page_of(servers.router, server, port))
 
 
