@@ -133,17 +133,11 @@ static void backup_end(struct backup *b)
 
 /* ---- After restic ---- */
 
-/*
- * restic 0.14 abbreviates the ID, which its cache completes. The versions that print all of it may
- * remove a new snapshot from the cache, if another process has listed the snapshots just before.
- */
 static void backup_record(struct job *j)
 {
 	struct backup *b = container_of(j, struct backup, w.job);
 	auto_free char *path = xasprintf("%s/" PARENT_FILE, b->w.dir);
-	char *id = restic_id_is_valid(b->saved)
-			   ? xstrdup(b->saved)
-			   : restic_cache_snapshot(b->w.x->engine, b->repository_id, b->saved);
+	char *id = restic_cache_snapshot(b->w.x->engine, b->repository_id, b->saved);
 
 	if (!id) {
 		j->status = err_set(&j->err, -EIO,

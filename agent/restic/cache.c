@@ -194,6 +194,10 @@ void restic_cache_scratch_drop(struct engine *engine, char *dir)
 		engine_work_long(engine, scratch_remove, free, dir);
 }
 
+/*
+ * restic 0.14 abbreviates the ID, which its cache completes. The versions that print all of it may
+ * remove a new snapshot from the cache, if another process has listed the snapshots just before.
+ */
 char *restic_cache_snapshot(const struct engine *engine, const char *id, const char *prefix)
 {
 	auto_free char *path = restic_cache_dir(engine, id);
@@ -203,6 +207,8 @@ char *restic_cache_snapshot(const struct engine *engine, const char *id, const c
 	auto_dir_names names = {0};
 	const char *found = NULL;
 
+	if (restic_id_is_valid(prefix))
+		return xstrdup(prefix);
 	(void)dir_names_read(dir, NAMES_BYTES, &names);
 	STRS_EACH (name, &names) {
 		if (!str_has_prefix(name, prefix) || !restic_id_is_valid(name))

@@ -183,7 +183,6 @@ void engine_restic_image_cancel(struct restic_image_run *r)
 
 /* ---- Saving ---- */
 
-/* Finding the snapshot in this repository's cache also proves that it went to this repository. */
 static void save_finish(struct job *j)
 {
 	struct restic_image_run *r = container_of(j, struct restic_image_run, job);

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 
 #include "agent/engine/backup/engine_restic.h"
+#include "agent/restic/cache.h"
 #include "base/limits/swarm/tools.h"
 #include "base/timers.h"
 
@@ -103,6 +104,17 @@ static void test_a_second_password_reads_what_the_first_has_saved(void **state)
 		      .password = BYTES("second password")),
 		  &err);
 	assert_string_equal(output, "the data");
+}
+
+/* Another process's listing can remove a new snapshot from the cache. */
+static void test_only_an_abbreviated_snapshot_id_needs_the_cache(void **state)
+{
+	auto_free char *whole = xasprintf("%064d", 7);
+	auto_free char *found = restic_cache_snapshot(&engine, id, whole);
+
+	assert_non_null(found);
+	assert_string_equal(found, whole);
+	assert_null(restic_cache_snapshot(&engine, id, "00000000"));
 }
 
 /* Starts a backup, and waits for its lock, which it holds until `input` ends. */
@@ -209,6 +221,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_failures_are_told_apart),
 		TEST(test_a_second_password_reads_what_the_first_has_saved),
+		TEST(test_only_an_abbreviated_snapshot_id_needs_the_cache),
 		TEST(test_a_live_lock_stays_and_is_waited_for),
 		TEST(test_the_lock_of_a_killed_daemon_is_removed_at_once),
 		TEST(test_a_cancelled_command_leaves_no_lock),
