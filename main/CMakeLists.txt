@@ -33,7 +33,8 @@ shoal_static_program(shoal-compose shoal_model shoal_container)
 if(SHOAL_SANITIZE)
 	target_compile_definitions(shoal-compose PRIVATE SHOAL_SANITIZED)
 else()
-	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a -l:libcrypto.a ${UNISTRING_ARCHIVE})
+	# OpenSSL's own dependencies differ between systems: on Debian 13 they include zlib and zstd.
+	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a ${OPENSSL_STATIC_LIBRARIES} ${UNISTRING_ARCHIVE})
 endif()
 
 # Containers see this as /sbin/docker-init. It is static because it must run in any image.
