@@ -228,6 +228,37 @@ static void flags_init(struct oci_flags *f)
 				.blkio_weight = SPEC_UNSET};
 }
 
+/* Replaces the option's value by an absolute path, which the caller frees. */
+static int find_root(struct oci *o, struct err *e)
+{
+	const char *runtime = getenv("XDG_RUNTIME_DIR");
+
+	if (o->root && o->root[0] == '/')
+		o->root = xstrdup(o->root);
+	else if (o->root && *o->root)
+		o->root = realpath(o->root, NULL);
+	else if (runtime && runtime[0] == '/' && userns_is_unprivileged())
+		o->root = xasprintf("%s/shoal-oci", runtime);
+	else if (geteuid() == 0)
+		o->root = xstrdup("/run/shoal-oci");
+	else
+		return err_set(e, -EINVAL,
+			       "--root is required, because XDG_RUNTIME_DIR is not set");
+	return o->root ? 0 : err_sys(e, "cannot resolve the path given with --root");
+}
+
+static int run_in_root(struct oci *o, const struct command *c, struct oci_flags *f, char **rest,
+		       struct err *e)
+{
+	int rc = find_root(o, e);
+
+	if (rc < 0)
+		return rc;
+	rc = c->run(o, f, rest, e);
+	free(o->root);
+	return rc;
+}
+
 static int run_command(struct oci *o, char **argv, struct err *e)
 {
 	struct oci_flags f;
@@ -249,30 +280,12 @@ static int run_command(struct oci *o, char **argv, struct err *e)
 		rc = err_set(e, -EINVAL, "\"%s\" takes %s as its arguments", commands[i].name,
 			     *commands[i].words ? commands[i].words : "nothing");
 	else if (rc == 0)
-		rc = commands[i].run(o, &f, rest, e);
+		rc = run_in_root(o, &commands[i], &f, rest, e);
 	spec_strs_done(&f.env);
 	spec_strs_done(&f.caps);
 	spec_strs_done(&f.additional_gids);
 	spec_strs_done(&f.cgroups);
 	return rc;
-}
-
-static int find_root(struct oci *o, struct err *e)
-{
-	const char *runtime = getenv("XDG_RUNTIME_DIR");
-
-	if (o->root && o->root[0] == '/')
-		o->root = xstrdup(o->root);
-	else if (o->root && *o->root)
-		o->root = realpath(o->root, NULL);
-	else if (runtime && runtime[0] == '/' && userns_is_unprivileged())
-		o->root = xasprintf("%s/shoal-oci", runtime);
-	else if (geteuid() == 0)
-		o->root = xstrdup("/run/shoal-oci");
-	else
-		return err_set(e, -EINVAL,
-			       "--root is required, because XDG_RUNTIME_DIR is not set");
-	return o->root ? 0 : err_sys(e, "cannot resolve the path given with --root");
 }
 
 /*
@@ -368,12 +381,7 @@ int oci_main(int argc, char **argv)
 		return 0;
 	}
 	if (rc == 0)
-		rc = find_root(&o, &e);
-	else
-		o.root = NULL;
-	if (rc == 0)
 		rc = run_command(&o, rest, &e);
-	free(o.root);
 	if (rc < 0 || e.code)
 		log_line(&o, "error", err_text(&e));
 	free(o.log_path);

@@ -430,6 +430,17 @@ def test_help_and_version(oci):
     assert "spec: 1.2.0" in oci.call("--version").out
 
 
+def test_help_needs_no_state_directory():
+    """The build makes the man page from it, as any user and without XDG_RUNTIME_DIR."""
+    with open(OCI, "rb") as program:
+        def call(*argv):
+            return subprocess.run([f"/proc/self/fd/{program.fileno()}", *argv], pass_fds=[program.fileno()], env={},
+                                  user=65534, capture_output=True, text=True, check=False)
+
+        assert "--bundle" in call("run", "--help").stdout
+        assert "--root is required" in call("list").stderr
+
+
 # exec, ps, pause, update, events
 
 
