@@ -45,7 +45,7 @@ static struct node *node_make(size_t i)
 	char id[ID_CLUSTER_LEN + 1];
 	struct node *n;
 
-	(void)snprintf(id, sizeof id, "%08zxnode%013zu", i * 0x9e3779b1u & 0xffffffffu, i);
+	(void)snprintf(id, sizeof id, "%08xnode%013u", (unsigned)i * 0x9e3779b1u, (unsigned)i);
 	n = object_new(KIND_NODE, id, 1);
 	n->status.state = NODE_READY;
 	n->description.hostname = xstrdup(id);
