@@ -117,8 +117,9 @@ endif()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 	foreach(target launcher launcher-nft)
 		add_executable(${target} launcher.c)
+		# To store two pointers at once, gcc 14 would load one from a constant that needs a relocation.
 		target_compile_options(${target} PRIVATE -ffreestanding -fvisibility=hidden
-			-mstack-protector-guard=global)
+			-mstack-protector-guard=global -fno-tree-slp-vectorize)
 		# On arm64 such code is position-independent too, and finds the guard without a relocation.
 		if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
 			target_compile_options(${target} PRIVATE -fno-PIE)
