@@ -18,6 +18,7 @@ read_help()
 set(page ".TH shoal-oci 8 \"\" \"Shoal ${VERSION}\" \"Shoal Manual\"
 .nr HY 0
 .nh
+.ds AD l
 .ad l
 .SH NAME
 shoal\\-oci \\- OCI container runtime

@@ -58,7 +58,7 @@ void page_man_title(struct page *p, const char *name, int section, const char *s
 {
 	(void)fprintf(p->out,
 		      ".TH %s %d \"\" \"Shoal " SHOAL_VERSION
-		      "\" \"Shoal Manual\"\n.nr HY 0\n.nh\n.ad l\n"
+		      "\" \"Shoal Manual\"\n.nr HY 0\n.nh\n.ds AD l\n.ad l\n"
 		      ".SH NAME\n%s \\- %s\n",
 		      name, section, name, summary);
 }
