@@ -268,6 +268,7 @@ def upgrade_servers(servers):
         refusal = failure_of(a, command)
         refusals.append(SimpleNamespace(versions=versions(servers), ports=follow_remedies(server, refusal)))
         a.sh(retry)
+        servers.wait("the swarm knows the new version", lambda: versions(servers) != refusals[-1].versions)
         wait_settled(servers)
     return refusals
 
