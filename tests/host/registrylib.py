@@ -210,7 +210,8 @@ class Authority:
         root.mkdir()
         self.root = root
         self.run("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30",
-                 "-subj", "/CN=authority", "-keyout", "ca.key", "-out", "ca.crt")
+                 "-subj", "/CN=authority", "-keyout", "ca.key", "-out", "ca.crt",
+                 "-addext", "keyUsage=critical,keyCertSign,cRLSign")  # Python 3.13 requires it
 
     def run(self, *args, **kw):
         return subprocess.run(["openssl", *args], cwd=self.root, check=True, capture_output=True, **kw).stdout

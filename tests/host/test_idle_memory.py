@@ -1,6 +1,7 @@
 """The memory of an idle daemon, and the libraries that the programs load when they start."""
 
 import re
+import ssl
 import subprocess
 from pathlib import Path
 
@@ -19,8 +20,9 @@ LIBRARIES = {
               "yaml-0 z zstd",
     "shoal": "c crypto jansson nghttp2 yaml-0",
 }
-IDLE_KB = 3750  # anonymous memory; a manager has about 3,500
-USED_KB = 4500  # after it has run containers; about 4,050
+OPENSSL_KB = 650 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 0  # what Debian 13's needs more than Debian 12's
+IDLE_KB = 3750 + OPENSSL_KB  # anonymous memory; a manager has about 3,500
+USED_KB = 4500 + OPENSSL_KB  # after it has run containers; about 4,050
 
 
 def own_kb(daemon):

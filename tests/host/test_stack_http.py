@@ -319,7 +319,7 @@ services:
       update_config: {parallelism: 0, order: stop-first, max_failure_ratio: 0.1}
       rollback_config: {monitor: 2s, delay: 1s, failure_action: continue}
 networks:
-  back: {internal: true, attachable: true, labels: {n: m}, ipam: {config: [subnet: 10.77.0.0/24]}}
+  back: {internal: true, attachable: true, labels: {"n": m}, ipam: {config: [subnet: 10.77.0.0/24]}}
   outside: {external: true, name: host}
 volumes:
   data: {}
