@@ -45,6 +45,7 @@ static void handle_release(struct timer *t)
 {
 	union timer_handle *handle = TAKE_PTR(t->handle);
 
+	t->active = false;
 	if (!handle)
 		return;
 	handle->any.data = NULL;
@@ -71,6 +72,7 @@ static void handle_on_timer(uv_timer_t *handle)
 {
 	struct timer *t = handle->data;
 
+	t->active = t->period_ms != 0;
 	firing = true;
 	t->fire(t);
 	firing = false;
@@ -81,6 +83,7 @@ static void handle_on_idle(uv_idle_t *handle)
 	struct timer *t = handle->data;
 
 	(void)uv_idle_stop(handle);
+	t->active = false;
 	t->fire(t);
 }
 
@@ -92,6 +95,7 @@ void timer_repeat(struct timer *t, timer_fn fire, uint64_t ms, uint64_t period_m
 	t->period_ms = period_ms;
 	handle_provide(t, UV_TIMER);
 	(void)uv_timer_start(&t->handle->timer, handle_on_timer, ms, period_ms);
+	t->active = true;
 }
 
 void timer_start(struct timer *t, timer_fn fire, uint64_t ms)
@@ -120,6 +124,7 @@ void timer_start_from_now(struct timer *t, timer_fn fire, uint64_t ms)
 		t->period_ms = 0;
 		handle_provide(t, UV_IDLE);
 		(void)uv_idle_start(&t->handle->idle, handle_on_idle);
+		t->active = true;
 		return;
 	}
 	if (firing)
@@ -131,15 +136,20 @@ void timer_start_from_now(struct timer *t, timer_fn fire, uint64_t ms)
 
 void timer_stop(struct timer *t)
 {
+	t->active = false;
 	if (t->handle && t->handle->any.type == UV_TIMER)
 		(void)uv_timer_stop(&t->handle->timer);
 	else if (t->handle)
 		(void)uv_idle_stop(&t->handle->idle);
 }
 
+/*
+ * uv_is_active() cannot answer this. Recent versions of libuv stop all timers that are due before
+ * they fire the first, so its callback would take the others for stopped, and postpone them.
+ */
 bool timer_is_active(const struct timer *t)
 {
-	return t->handle && uv_is_active(&t->handle->any);
+	return t->active;
 }
 
 uint64_t timer_due_in(const struct timer *t)
@@ -160,6 +170,7 @@ void timer_close_then(struct timer *t, timer_fn then)
 	if (!t->handle)
 		handle_provide(t, UV_TIMER);
 	t->closed = true;
+	t->active = false;
 	t->fire = then;
 	uv_close(&TAKE_PTR(t->handle)->any, handle_on_closed);
 }

@@ -35,7 +35,7 @@ struct timer {
 	uint64_t period_ms; /* 0 unless it repeats */
 
 	union timer_handle *handle;
-	bool closed, background;
+	bool active, closed, background;
 };
 
 void timer_init(struct timer *t, uv_loop_t *loop, void *data);

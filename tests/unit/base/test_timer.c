@@ -118,6 +118,27 @@ static void a_chain_of_timers_from_now_fires_once_in_each_iteration(void **state
 	timer_close(&t);
 }
 
+static void other_start_within(struct timer *t)
+{
+	assert_false(timer_is_active(t));
+	assert_true(timer_is_active(t->data));
+	timer_start_within(t->data, count, HOUR_MS);
+}
+
+static void a_timer_that_is_due_stays_active_until_it_fires(void **state)
+{
+	struct timer first, second;
+
+	timer_init(&first, &loop, &second);
+	timer_init(&second, &loop, NULL);
+	timer_start(&first, other_start_within, 0);
+	timer_start(&second, count, 0);
+	(void)uv_run(&loop, UV_RUN_NOWAIT);
+	assert_int_equal(fired, 1);
+	timer_close(&first);
+	timer_close(&second);
+}
+
 #define LOOP_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -126,6 +147,7 @@ int main(void)
 		LOOP_TEST(an_owner_is_freed_while_its_timer_is_active_or_firing),
 		LOOP_TEST(a_closed_timer_ignores_starts_and_reports_later),
 		LOOP_TEST(a_start_within_a_time_only_advances_the_timer),
+		LOOP_TEST(a_timer_that_is_due_stays_active_until_it_fires),
 		LOOP_TEST(a_background_timer_lets_the_loop_end),
 		LOOP_TEST(a_chain_of_timers_from_now_fires_once_in_each_iteration),
 	};
