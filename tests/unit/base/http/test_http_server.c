@@ -9,6 +9,7 @@
 #include <linux/sockios.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -362,8 +363,13 @@ static void a_thousand_at_once(void **state)
 {
 	enum { N = 1000 };
 	auto_buf b = BUF_INIT(1 << 20);
+	struct rlimit files;
 	int fds[N];
 
+	/* Both ends of each connection are in this process, and the usual soft limit is 1,024. */
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+	files.rlim_cur = files.rlim_max;
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
 	fix_start(answer_path, 0, 0, 0);
 	for (int i = 0; i < N; i++) {
 		fds[i] = cl_open();
