@@ -229,7 +229,13 @@ static void membership_step(struct membership *m)
 	if (m->busy || m->stopped)
 		return;
 	if (!replica_is_leading(m->replica)) {
-		unvote_fail(m, -EHOSTUNREACH, "this manager is no longer the leader: try again");
+		/* A demoted leader forwards the request before its successor has caught up. */
+		if (m->unvote.done && raft_node_is_leader(replica_raft(m->replica)) &&
+		    world_mono_ms(m->world) < m->unvote.until_ms)
+			step_later(m, UNVOTE_RETRY_MS);
+		else
+			unvote_fail(m, -EHOSTUNREACH,
+				    "this manager is no longer the leader: try again");
 		return;
 	}
 	n = raft_node_members(replica_raft(m->replica), &v);

@@ -13,7 +13,7 @@ static struct world world;
 static struct membership *membership;
 static struct raft_member members[3];
 static size_t n_members;
-static bool leading;
+static bool elected, leading;
 static int raft_status;
 static raft_change_done change_done;
 
@@ -34,6 +34,7 @@ STUB(raft_node_add, int,
 STUB(raft_node_is_settled, int, (const struct raft_node *n, struct err *e), raft_status);
 STUB(raft_node_members, size_t, (const struct raft_node *n, const struct raft_member **ret),
      (*ret = members, n_members));
+STUB(raft_node_is_leader, bool, (const struct raft_node *n), elected);
 STUB(replica_raft, struct raft_node *, (struct replica * r), NULL);
 STUB(replica_store, struct store *, (struct replica * r), objects);
 STUB(replica_is_leading, bool, (const struct replica *r), leading);
@@ -49,7 +50,7 @@ static int setup(void **state)
 		(void)snprintf(m->node, sizeof m->node, "m%" PRIu64, m->id);
 		store_add(&node_with(m->node, m->id)->o);
 	}
-	leading = true;
+	elected = leading = true;
 	raft_status = 0;
 	membership = membership_new(&world, NULL);
 	membership_wake(membership);
@@ -145,6 +146,20 @@ static void a_demoted_manager_is_not_promoted_until_the_request_ends(void **stat
 	assert_events("promote 2");
 }
 
+static void a_demotion_waits_until_a_new_leader_has_caught_up(void **state)
+{
+	leading = false;
+	assert_int_equal(unvote(), 0);
+	time_pass(RETRY_MS);
+	assert_events("");
+	leading = true;
+	time_pass(RETRY_MS);
+	assert_events("demote 2");
+	members[1].role = RAFT_NODE_SPARE;
+	change_end(0);
+	assert_events("done 0");
+}
+
 static void a_demotion_fails_after_a_timeout_an_election_or_a_shutdown(void **state)
 {
 	raft_status = -EBUSY;
@@ -156,7 +171,7 @@ static void a_demotion_fails_after_a_timeout_an_election_or_a_shutdown(void **st
 	membership_unvote_end(membership);
 
 	assert_int_equal(unvote(), 0);
-	leading = false;
+	elected = leading = false;
 	time_pass(1);
 	assert_events("done EHOSTUNREACH");
 	membership_unvote_end(membership);
@@ -176,6 +191,7 @@ int main(void)
 		TEST_WITH_RIG(a_refused_change_is_retried),
 		TEST_WITH_RIG(an_addition_waits_until_the_guard_allows_it),
 		TEST_WITH_RIG(a_demoted_manager_is_not_promoted_until_the_request_ends),
+		TEST_WITH_RIG(a_demotion_waits_until_a_new_leader_has_caught_up),
 		TEST_WITH_RIG(a_demotion_fails_after_a_timeout_an_election_or_a_shutdown),
 	};
 
