@@ -537,6 +537,7 @@ def test_a_problem_names_the_proxy_ports_that_ufw_blocks(servers):
                                  f"--resolve web.test:443:{a.address(4)} http://web.test/ || true").strip()
 
     a = servers.a
+    servers.b.sh("ufw allow 80,443/tcp")
     a.sh("ufw disable; shoal proxy enable -d; shoal service update -d --http-host web.test --http-port 80 web")
     servers.wait("the proxy serves the page", lambda: page() == "hello")
     assert not blocked()
