@@ -116,8 +116,8 @@ static void every_unset_variable_is_a_problem_once(void **state)
 		{"/dir/two", "X=$FIRST\nY=\"${IN_FILE}\"\n"},
 		{NULL, NULL}};
 	static const char *const expected[] = {
-		"/dir/.env:2:1: the value of PASSWORD uses a variable that is not set; put a "
-		"value with a literal $ in single quotes",
+		("/dir/.env:2:1: the value of PASSWORD uses a variable that is not set; put a "
+		 "value with a literal $ in single quotes"),
 		"c.yml:5:22: the variable IN_YAML is not set; set it, or write ${IN_YAML:-}",
 		"c.yml:6:13: the variable ADDRESS is not set",
 		"/dir/two:2:1: the value of Y uses a variable that is not set"};
