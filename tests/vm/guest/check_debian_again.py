@@ -15,8 +15,9 @@ def state(name):
 
 
 def check_the_start():
+    """multi-user.target, after which the checks run, waits for neither the address nor the daemon."""
+    wait_for(lambda: run("systemctl", "show", "--value", "-p", "ActiveState", "shoald") == "active", 90)
     assert address() == "10.88.0.12"
-    assert run("systemctl", "is-active", "shoald") == "active"
     nothing_failed()
 
 
