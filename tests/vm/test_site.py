@@ -36,7 +36,7 @@ def install(node):
     node.sh(f"echo '{HARDENING}' >/etc/sysctl.d/50-hardening.conf; systemctl restart systemd-sysctl")
     # A reload of both emulated machines at once can exceed D-Bus's timeout.
     for scope in "", "--permanent":
-        node.sh(f"firewall-cmd {scope} --add-port 2377/tcp --add-port 4790/udp")
+        node.sh(f"firewall-cmd {scope} --add-port 2377/tcp --add-port 4790/udp --add-port {PORT}/tcp")
     node.sh("systemd-run -p StandardOutput=file:/dev/console journalctl -f -o cat -u shoald")
     node.sh("dpkg --install /shoal/shoal.deb")
 
