@@ -40,6 +40,7 @@ void changes_truncate(struct changes *c, size_t n)
 			free(last->id);
 		object_unref(last->object);
 	}
+	c->settled = MIN_OF(c->settled, n);
 }
 
 void changes_done(struct changes *c)
@@ -134,7 +135,7 @@ void changes_delete(struct changes *c, const struct object *old)
 
 size_t changes_find(const struct changes *c, enum object_kind kind, const char *id)
 {
-	for (size_t i = c->n; i-- > 0;)
+	for (size_t i = c->n; i-- > c->settled;)
 		if (c->v[i].kind == kind && strcmp(c->v[i].id, id) == 0)
 			return i;
 	return c->n;
@@ -318,8 +319,11 @@ int changes_settle(struct changes *c, size_t from, struct buf *ret, struct err *
 			       LIMIT_ENTRY >> 10);
 	changes_truncate(c, from);
 	if (from == 0) /* these bytes begin with the format, and may be compressed */
-		return changes_decode(ret->p, ret->len, c, e);
-	return changes_read(ret->p + offset, ret->len - offset, c, e);
+		rc = changes_decode(ret->p, ret->len, c, e);
+	else
+		rc = changes_read(ret->p + offset, ret->len - offset, c, e);
+	c->settled = c->n;
+	return rc;
 }
 
 /*

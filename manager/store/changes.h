@@ -30,6 +30,7 @@ struct changes {
 	struct change *v;
 	size_t n;
 	size_t cap;
+	size_t settled;    /* how many changes are encoded already, and so must not be modified */
 	size_t bytes;      /* upper estimate of the encoded size */
 	bool one_only;     /* changes_fit() returns false after the first change */
 	bool compressible; /* it may be compressed to fit into an entry */
@@ -49,7 +50,10 @@ void changes_create(struct changes *c, struct object *object);
 void changes_update(struct changes *c, const struct object *old, struct object *object,
 		    int64_t now_ns);
 void changes_delete(struct changes *c, const struct object *old);
-/* Returns the index of the latest change to this object, or c->n if there is none. */
+/*
+ * Returns the index of the latest change to this object, or c->n if there is none. The caller may
+ * modify that change. Settled changes belong to earlier builders, so they are not found.
+ */
 size_t changes_find(const struct changes *c, enum object_kind kind, const char *id);
 /* Updates the size estimate after the object of change `i` has been modified. */
 void changes_edited(struct changes *c, size_t i);

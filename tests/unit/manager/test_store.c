@@ -530,6 +530,28 @@ static void settled_changes_equal_those_of_a_follower(void **state)
 	}
 }
 
+/* An earlier builder's object is encoded already, so an edit would corrupt it and be lost. */
+static void a_builder_finds_only_its_own_changes(void **state)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_ENTRY);
+	struct service *s = service_make(1, "web");
+	auto_free char *id = xstrdup(s->o.id);
+	struct err e = ERR_INIT;
+	struct changes c;
+
+	changes_init(&c);
+	changes_create(&c, &s->o);
+	assert_int_equal(changes_find(&c, KIND_SERVICE, id), 0);
+	assert_ok(changes_settle(&c, 0, &bytes, &e), &e);
+	assert_int_equal(changes_find(&c, KIND_SERVICE, id), c.n);
+	changes_update(&c, c.v[0].object, object_clone(c.v[0].object), 1);
+	assert_int_equal(changes_find(&c, KIND_SERVICE, id), 1);
+	changes_truncate(&c, 0);
+	changes_create(&c, &service_make(1, "web")->o);
+	assert_int_equal(changes_find(&c, KIND_SERVICE, id), 0);
+	changes_done(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -546,6 +568,7 @@ int main(void)
 		TEST(damaged_batches_are_refused),
 		TEST(a_batch_has_a_bound),
 		TEST(settled_changes_equal_those_of_a_follower),
+		TEST(a_builder_finds_only_its_own_changes),
 	};
 
 	return RUN_TESTS(tests);
