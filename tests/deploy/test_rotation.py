@@ -6,7 +6,8 @@ import sqlite3
 import subprocess
 
 import pytest
-from runner import history, plan, record, results, rotation
+from releases import RELEASES
+from runner import history, parts, plan, record, results, rotation
 from runner.jobs import EXCLUSIVE, TOP, Job
 from runnerlib import runner, shell
 
@@ -132,6 +133,21 @@ def test_a_file_that_hangs_fails(main, monkeypatch):
     monkeypatch.setattr(rotation, "FILE_TIMEOUT_S", 0.1)
     status, lines = main(shell(OTHER, "exec tail -f /dev/null"), words=SLOW)
     assert status == 1 and f"FAILED {OTHER}: timed out after 0.1 s" in lines
+
+
+@pytest.mark.parametrize("words, built", [(SLOW, RELEASES), ([*SLOW, "--only", "other"], ()), (["quick"], ())])
+def test_the_earlier_releases_are_built_before_the_slow_files_start(main, tmp_path, monkeypatch, words, built):
+    def part(plan):
+        parts.build_releases(plan)
+        plan.jobs.append(shell(OTHER, "cp built seen", cwd=tmp_path))
+
+    (tmp_path / "deploy").mkdir()
+    (tmp_path / "deploy/build-commit").write_text('#!/bin/sh\necho "$1" >>built\nexit 1\n')
+    (tmp_path / "deploy/build-commit").chmod(0o755)
+    (tmp_path / "built").touch()
+    monkeypatch.setattr(plan, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
+    assert main(words=words, part=part)[0] == 0
+    assert (tmp_path / "seen").read_text().split() == list(built)
 
 
 def test_essential_files_that_do_not_fit_into_the_overtime_fail_the_run(main, monkeypatch):

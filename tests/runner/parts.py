@@ -13,6 +13,8 @@ import sys
 from functools import cache
 from pathlib import Path
 
+from releases import RELEASES
+
 from . import fuzz, measuring, results
 from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, LOAD_PER_CPU, TIMEOUT_S, TOP, WAITS, Job
 from .plan import (BACKGROUND_S, LIST_TESTS, PYTEST, RANK_BUILD, RANK_CLUSTER, RANK_HOST, RANK_LAST, RANK_LONG, RANK_VM,
@@ -129,8 +131,19 @@ def part_host_asan(plan):
         under_asan(plan, "host:asan", path, "not exclusive", rank=rank)
 
 
+def build_releases(plan):
+    """
+    Builds the earlier releases before the slow tier's files start. On a new host that can exceed a file's time
+    limit. A failure is left to the tests that need the release, which skip in a shallow clone.
+    """
+    if plan.args.tier == "slow" and not plan.args.only.pattern:
+        script = 'for commit; do deploy/build-commit "$commit" || true; done'
+        plan.add("build", "the earlier releases", ["sh", "-c", script, "sh", *RELEASES], load=COMPUTES, cleans_up=False)
+
+
 def part_cluster(plan):
     """clusters of real daemons in network namespaces"""
+    build_releases(plan)
     plan.pytest("cluster", "tests/cluster", (plan.programs(),), "not exclusive", rank=RANK_CLUSTER)
     if plan.full:
         plan.pytest("cluster", "tests/cluster", (plan.programs(),), "exclusive", rank=RANK_LAST, load=EXCLUSIVE)
