@@ -236,7 +236,7 @@ void control_routes_redeploy(struct control *c, const struct service *s,
 	}
 }
 
-void control_routes_keep(const struct store *view, const struct stack_content *stack,
+void control_routes_keep(const struct store *view, const struct routes_target *stack,
 			 struct service_spec *spec, struct strs *warnings)
 {
 	CLEANUP(strmap_done) struct strmap before = {0};

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "manager/control/control.h"
+#include "manager/rules/proxy/route_restrictions.h"
 
 /*
  * Calls service_spec_check(), validates the route against the store, and gives its secret's full
@@ -24,7 +25,7 @@ bool control_routes_are_reassigned(const struct control *c, const struct strmap 
 void control_routes_redeploy(struct control *c, const struct service *s,
 			     const struct control_request *r, struct service_spec *spec);
 /* Calls route_restrictions_keep(), and reports the restrictions that `spec` has got. */
-void control_routes_keep(const struct store *view, const struct stack_content *stack,
+void control_routes_keep(const struct store *view, const struct routes_target *stack,
 			 struct service_spec *spec, struct strs *warnings);
 /* Refuses new content for the secret `name` that a route which uses it could not read. */
 int control_route_rotation_check(const struct control *c, const char *name,

@@ -11,10 +11,22 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/rules/proxy/proxy_routes.h"
+#include "manager/rules/stack/stack_state.h"
 #include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
 #include "model/value/proxy/http_name.h"
 #include "model/value/proxy/route_label.h"
+
+struct rollback {
+	const struct store *view;
+	const struct routes_target *stack; /* NULL for the rollback of one service */
+	struct service_spec *to;
+};
+
+/* The texts of the labels that a route needs. NULL leaves a label as it is. */
+struct restriction {
+	const char *auth, *allow;
+};
 
 bool routes_are_restricted(const struct strmap *labels)
 {
@@ -64,21 +76,62 @@ static const struct service *service_serving(const struct store *view, const cha
 	return s;
 }
 
-/* Returns whether another service of the stack's target takes the host and path from `r`. */
-static bool route_is_overridden(const struct stack_content *stack, const struct service_spec *to,
-				const struct proxy_route *r, const char *host, const char *path)
+/* Returns whether the rollback can take routes from `s`, which may be NULL. */
+static bool is_affected(const struct rollback *x, const struct service *s)
 {
-	for (size_t i = 0; stack && i < stack->services.n; i++) {
-		const struct service_spec *spec = &stack->services.v[i];
-		const struct proxy_route *other;
+	return s && (str_same(s->spec.name, x->to->name) ||
+		     (x->stack && str_same(strmap_get(&s->spec.labels, LABEL_STACK),
+					   strmap_get(&x->to->labels, LABEL_STACK))));
+}
+
+/* Returns whether `s` loses its present routes. A stack's rollback leaves some services alone. */
+static bool is_replaced(const struct rollback *x, const struct service *s)
+{
+	if (!is_affected(x, s))
+		return false;
+	if (!x->stack)
+		return true;
+	LIST_EACH (spec, &x->stack->content->services)
+		if (str_same(spec->name, s->spec.name))
+			return true;
+	return !store_named(x->stack->pruned, KIND_SERVICE, s->spec.name);
+}
+
+/* Returns whether the rollback's target, or a service that stays, names the host itself. */
+static bool host_is_named(const struct rollback *x, const char *host)
+{
+	const struct service *s;
+	struct store_search w;
+
+	for (size_t i = 0; x->stack && i < x->stack->content->services.n; i++)
+		if (route_labels_claim(&x->stack->content->services.v[i].labels, host, NULL))
+			return true;
+	store_search_start(&w, x->view, store_range_route(host, NULL));
+	while ((s = store_search_next(&w)))
+		if (!is_replaced(x, s) && route_labels_claim(&s->spec.labels, host, NULL))
+			return true;
+	return !x->stack && route_labels_claim(&x->to->labels, host, NULL);
+}
+
+/* Returns whether another service of the stack's target takes the host and path from `r`. */
+static bool route_is_overridden(const struct rollback *x, const struct proxy_route *r,
+				const char *host, const char *path)
+{
+	auto_free char *name = NULL;
+
+	if (!x->stack)
+		return false;
+	name = host_is_named(x, host) ? xstrdup(host) : wildcard_of(host);
+	LIST_EACH (spec, &x->stack->content->services) {
 		auto_routes routes = {0};
 
-		if (!str_same(spec->name, to->name))
+		if (!str_same(spec->name, x->to->name))
 			(void)proxy_routes_read(&spec->labels, &routes, NULL);
-		other = route_serving(&routes, host, path);
-		if (other && proxy_route_has_host(other, host) &&
-		    (!proxy_route_has_host(r, host) || strlen(other->path) > strlen(r->path)))
-			return true;
+		LIST_EACH (other, &routes)
+			if (proxy_route_has_host(other, name) &&
+			    http_path_is_within(path, other->path) &&
+			    strlen(other->path) > strlen(r->path))
+				return true;
 	}
 	return false;
 }
@@ -115,27 +168,54 @@ static void route_label_set(struct strmap *labels, const char *route, const char
 }
 
 /*
- * Restricts the route `name` of `to`, which has the settings of `r`, like the route `current` of
- * `from`. A narrower list of addresses stays, so that a rollback can undo the opening of a site.
+ * Returns what `r` lacks of the present restrictions of the host and path. A narrower list of
+ * addresses stays, so that a rollback can undo the opening of a site.
  */
-static void restrictions_copy(const struct service *from, const struct proxy_route *current,
-			      const struct proxy_route *r, const char *name,
-			      struct service_spec *to)
+static struct restriction restriction_missing(const struct rollback *x, const struct proxy_route *r,
+					      const char *host, const char *path)
 {
-	if (current->auth)
-		route_label_set(&to->labels, name, HTTP_AUTH_LABEL, current->auth);
-	if (allows_more(r, current))
-		route_label_set(&to->labels, name, HTTP_ALLOW_LABEL,
-				route_label_get(&from->spec.labels, route_id_name(current->id),
-						HTTP_ALLOW_LABEL));
+	const struct service *from = service_serving(x->view, host, path);
+	struct restriction missing = {0};
+	const struct proxy_route *current;
+	auto_routes routes = {0};
+
+	if (is_affected(x, from) && routes_are_restricted(&from->spec.labels))
+		(void)proxy_routes_read(&from->spec.labels, &routes, NULL);
+	current = route_serving(&routes, host, path);
+	if (current && current->auth && !str_same(r->auth, current->auth))
+		missing.auth = route_label_get(&from->spec.labels, route_id_name(current->id),
+					       HTTP_AUTH_LABEL);
+	if (current && allows_more(r, current))
+		missing.allow = route_label_get(&from->spec.labels, route_id_name(current->id),
+						HTTP_ALLOW_LABEL);
+	return missing;
+}
+
+static bool restrictions_equal(struct restriction a, struct restriction b)
+{
+	return strcmp(str_or_empty(a.auth), str_or_empty(b.auth)) == 0 &&
+	       strcmp(str_or_empty(a.allow), str_or_empty(b.allow)) == 0;
+}
+
+static void restriction_set(struct service_spec *to, const char *route, struct restriction value)
+{
+	if (value.auth)
+		route_label_set(&to->labels, route, HTTP_AUTH_LABEL, value.auth);
+	if (value.allow)
+		route_label_set(&to->labels, route, HTTP_ALLOW_LABEL, value.allow);
+}
+
+static void host_append(struct buf *list, const char *host)
+{
+	(void)buf_addf(list, "%s%s", list->len ? "," : "", host);
 }
 
 /*
- * Adds a copy of `r` to `to` that serves only the path of `current` on these hosts. Returns its
- * name, which the caller frees, or NULL if there can be no such route.
+ * Adds a copy of `r` to `to` that serves only `path` on these hosts, if possible as `wanted`.
+ * Returns its name, which the caller frees, or NULL if there can be no such route.
  */
-static char *route_split(const struct proxy_route *r, const struct proxy_route *current,
-			 const char *hosts, struct service_spec *to)
+static char *route_split(const struct proxy_route *r, const char *path, const char *hosts,
+			 const char *wanted, struct service_spec *to)
 {
 	CLEANUP(strmap_done) struct strmap own = {0};
 	CLEANUP(strs_done) struct strs names = {0};
@@ -144,9 +224,9 @@ static char *route_split(const struct proxy_route *r, const struct proxy_route *
 	route_names(&to->labels, LIMIT_SERVICE_ROUTES, &names);
 	/* The tasks would get other paths than from `r` if the copy stripped its own. */
 	if (names.n == LIMIT_SERVICE_ROUTES ||
-	    (r->strip_path && r->path[1] && !str_same(r->path, current->path)))
+	    (r->strip_path && r->path[1] && !str_same(r->path, path)))
 		return NULL;
-	name = xstrdup(route_id_name(current->id));
+	name = xstrdup(wanted);
 	for (unsigned i = 1; strs_has(&names, name); i++) {
 		free(name);
 		name = xasprintf("restricted-%u", i);
@@ -156,97 +236,207 @@ static char *route_split(const struct proxy_route *r, const struct proxy_route *
 	if (!r->path[1])
 		strmap_remove(&own, HTTP_STRIP_LABEL);
 	strmap_set(&own, HTTP_HOST_LABEL, hosts);
-	strmap_set(&own, HTTP_PATH_LABEL, current->path);
+	strmap_set(&own, HTTP_PATH_LABEL, path);
 	LIST_EACH (l, &own)
 		route_label_set(&to->labels, name, l->key, l->value);
 	return name;
 }
 
 /*
- * Restricts what the route `current` of `from` serves, and `to` serves as part of a wider route. If
- * that part cannot get a route of its own, the whole route is restricted.
+ * Gives `path` on the hosts of `r` routes of their own, one for each value in `missing` other than
+ * `common`, and sets `moved` for those hosts. Where that is impossible, all of `r` is restricted.
  */
-static void part_restrict(const struct stack_content *stack, const struct service *from,
-			  const struct proxy_route *current, struct service_spec *to)
+static void hosts_split(const struct rollback *x, const struct proxy_route *r, const char *path,
+			const char *wanted, const struct restriction *missing,
+			struct restriction common, bool *moved)
 {
-	auto_routes routes = {0};
-
-	(void)proxy_routes_read(&to->labels, &routes, NULL);
-	LIST_EACH (r, &routes) {
-		const bool same_path = str_same(r->path, current->path);
+	for (size_t i = 0; i < r->hosts.n; i++) {
 		auto_buf hosts = BUF_INIT(SIZE_MAX);
 		auto_free char *name = NULL;
 
-		if ((!current->auth || str_same(r->auth, current->auth)) &&
-		    !allows_more(r, current))
+		if (moved[i] || restrictions_equal(missing[i], common))
 			continue;
-		STRS_EACH (host, &current->hosts)
-			if (route_serving(&routes, host, current->path) == r &&
-			    !strs_has(&r->redirects, host) &&
-			    !(same_path && strs_has(&r->hosts, host)) &&
-			    !route_is_overridden(stack, to, r, host, current->path))
-				(void)buf_addf(&hosts, "%s%s", hosts.len ? "," : "", host);
-		if (!hosts.len)
-			continue;
-		name = route_split(r, current, buf_text(&hosts), to);
-		restrictions_copy(from, current, r, name ? name : route_id_name(r->id), to);
+		for (size_t k = 0; k < r->hosts.n; k++)
+			if (restrictions_equal(missing[k], missing[i]))
+				host_append(&hosts, r->hosts.v[k]);
+		name = route_split(r, path, buf_text(&hosts), wanted, x->to);
+		restriction_set(x->to, name ? name : route_id_name(r->id), missing[i]);
+		for (size_t k = 0; name && k < r->hosts.n; k++)
+			moved[k] |= restrictions_equal(missing[k], missing[i]);
 	}
 }
 
-static void parts_restrict(const struct stack_content *stack, const struct service *from,
-			   struct service_spec *to)
+/* ---- The steps ---- */
+
+/*
+ * Adds the hosts of `current` to the routes that would serve them through a wildcard. A route for
+ * only one path of such a host would hide the wildcard from its other paths.
+ */
+static void wildcards_expand(const struct rollback *x, const struct proxy_route *current)
+{
+	STRS_EACH (host, &current->hosts) {
+		auto_free char *wildcard = wildcard_of(host);
+		auto_routes routes = {0};
+
+		if (!route_labels_claim(&x->to->labels, wildcard, NULL) ||
+		    route_labels_claim(&x->to->labels, host, NULL) || host_is_named(x, host))
+			continue;
+		(void)proxy_routes_read(&x->to->labels, &routes, NULL);
+		LIST_EACH (r, &routes) {
+			const char *name = route_id_name(r->id);
+			auto_buf hosts = BUF_INIT(SIZE_MAX);
+
+			if (!strs_has(&r->hosts, wildcard))
+				continue;
+			if (r->hosts.n == LIMIT_ROUTE_HOSTS) {
+				restriction_set(x->to, name,
+						restriction_missing(x, r, host, current->path));
+				continue;
+			}
+			STRS_EACH (other, &r->hosts)
+				host_append(&hosts, other);
+			host_append(&hosts, host);
+			route_label_set(&x->to->labels, name, HTTP_HOST_LABEL, buf_text(&hosts));
+		}
+	}
+}
+
+/*
+ * Restricts the own path of `r` as on the first of its hosts that is in use. That includes the
+ * names that return with the rollback, which lead to the same site. Other hosts may leave `r`.
+ */
+static void claims_restrict(const struct rollback *x, const struct proxy_route *r)
+{
+	struct restriction missing[LIMIT_ROUTE_HOSTS] = {0}, common = {0};
+	bool moved[LIMIT_ROUTE_HOSTS] = {0}, in_use[LIMIT_ROUTE_HOSTS] = {0}, splits = false;
+	auto_buf hosts = BUF_INIT(SIZE_MAX);
+
+	for (size_t i = r->hosts.n; i-- > 0;) {
+		const char *host = r->hosts.v[i];
+
+		in_use[i] = is_affected(x, service_serving(x->view, host, r->path));
+		if (in_use[i])
+			common = missing[i] = restriction_missing(x, r, host, r->path);
+	}
+	for (size_t i = 0; i < r->hosts.n; i++)
+		if (!in_use[i])
+			missing[i] = common;
+	hosts_split(x, r, r->path, route_id_name(r->id), missing, common, moved);
+	restriction_set(x->to, route_id_name(r->id), common);
+	for (size_t i = 0; i < r->hosts.n; i++) {
+		splits |= moved[i];
+		if (!moved[i])
+			host_append(&hosts, r->hosts.v[i]);
+	}
+	if (splits)
+		route_label_set(&x->to->labels, route_id_name(r->id), HTTP_HOST_LABEL,
+				buf_text(&hosts));
+}
+
+/* Returns whether `current` serves its path on the host at present. */
+static bool route_reaches(const struct rollback *x, const struct proxy_route *current,
+			  const char *host)
+{
+	auto_free char *wildcard = wildcard_of(host);
+
+	return strs_has(&current->hosts, host) || (strs_has(&current->hosts, wildcard) &&
+						   !proxy_claim_owner(x->view, host, NULL, NULL));
+}
+
+/* Restricts the path of `current` where the wider route `r` serves it, also on returning names. */
+static void part_restrict(const struct rollback *x, const struct proxy_routes *routes,
+			  const struct proxy_route *r, const struct proxy_route *current)
+{
+	struct restriction missing[LIMIT_ROUTE_HOSTS] = {0}, shared = {0};
+	bool moved[LIMIT_ROUTE_HOSTS] = {0};
+
+	STRS_EACH (host, &r->hosts)
+		if (route_reaches(x, current, host))
+			shared = restriction_missing(x, r, host, current->path);
+	for (size_t i = 0; i < r->hosts.n && (shared.auth || shared.allow); i++) {
+		const char *host = r->hosts.v[i];
+
+		if ((route_reaches(x, current, host) ||
+		     !service_serving(x->view, host, current->path)) &&
+		    route_serving(routes, host, current->path) == r &&
+		    !route_is_overridden(x, r, host, current->path))
+			missing[i] = shared;
+	}
+	hosts_split(x, r, current->path, route_id_name(current->id), missing,
+		    (struct restriction){0}, moved);
+}
+
+static void parts_restrict(const struct rollback *x, const struct proxy_route *current)
 {
 	auto_routes routes = {0};
 
-	if (from && routes_are_restricted(&from->spec.labels))
-		(void)proxy_routes_read(&from->spec.labels, &routes, NULL);
-	LIST_EACH (current, &routes)
-		part_restrict(stack, from, current, to);
+	(void)proxy_routes_read(&x->to->labels, &routes, NULL);
+	LIST_EACH (r, &routes)
+		if (!str_same(r->path, current->path))
+			part_restrict(x, &routes, r, current);
 }
 
-/* Returns whether the rollback to `to` can take routes from `s`, which may be NULL. */
-static bool is_replaced(const struct service *s, const struct stack_content *stack,
-			const struct service_spec *to)
+/* Moves the restricted routes of `s` to `ret`, if the rollback replaces it and `seen` lacks it. */
+static void restricted_routes_add(const struct rollback *x, const struct service *s,
+				  struct strs *seen, struct proxy_routes *ret)
 {
-	return s && (str_same(s->spec.name, to->name) ||
-		     (stack && str_same(strmap_get(&s->spec.labels, LABEL_STACK),
-					strmap_get(&to->labels, LABEL_STACK))));
-}
-
-/* Restricts `r` like the route that serves its path on the host at present. */
-static void claim_restrict(const struct store *view, const struct stack_content *stack,
-			   const struct proxy_route *r, const char *host, struct service_spec *to)
-{
-	const struct service *from = service_serving(view, host, r->path);
-	const struct proxy_route *current;
 	auto_routes routes = {0};
 
-	if (!is_replaced(from, stack, to) || !routes_are_restricted(&from->spec.labels))
+	if (!s || !routes_are_restricted(&s->spec.labels) || strs_has(seen, s->o.id) ||
+	    !is_replaced(x, s))
 		return;
-	(void)proxy_routes_read(&from->spec.labels, &routes, NULL);
-	current = route_serving(&routes, host, r->path);
-	if (current)
-		restrictions_copy(from, current, r, route_id_name(r->id), to);
+	strs_add(seen, s->o.id);
+	(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
+	LIST_EACH (r, &routes)
+		if (r->auth || r->allow.n) {
+			*LIST_ADD(ret) = *r;
+			*r = (struct proxy_route){0};
+		}
 }
 
-void route_restrictions_keep(const struct store *view, const struct stack_content *stack,
+/* Collects the present restricted routes that the rollback replaces, and whose hosts may return. */
+static void restricted_routes_find(const struct rollback *x, const struct proxy_routes *routes,
+				   struct proxy_routes *ret)
+{
+	CLEANUP(strs_done) struct strs seen = {0};
+	const struct service *s;
+	struct store_search w;
+
+	s = (const struct service *)store_named(x->view, KIND_SERVICE, x->to->name);
+	restricted_routes_add(x, s, &seen, ret);
+	for (size_t i = 0; x->stack && i < routes->n; i++)
+		STRS_EACH (host, &routes->v[i].hosts) {
+			auto_free char *wildcard = wildcard_of(host);
+
+			if (*host == '*') /* No index leads to the names that it matches. */
+				stack_members_start(
+					&w, x->view, KIND_SERVICE,
+					str_or_empty(strmap_get(&x->to->labels, LABEL_STACK)));
+			else if (proxy_claim_owner(x->view, host, NULL, NULL))
+				store_search_start(&w, x->view, store_range_route(host, NULL));
+			else
+				store_search_start(&w, x->view, store_range_route(wildcard, NULL));
+			while ((s = store_search_next(&w)))
+				restricted_routes_add(x, s, &seen, ret);
+		}
+}
+
+void route_restrictions_keep(const struct store *view, const struct routes_target *stack,
 			     struct service_spec *to)
 {
+	const struct rollback x = {view, stack, to};
 	auto_routes routes = {0};
+	auto_routes restricted = {0};
 
 	if (proxy_routes_read(&to->labels, &routes, NULL) <= 0)
 		return;
+	restricted_routes_find(&x, &routes, &restricted);
+	LIST_EACH (current, &restricted)
+		wildcards_expand(&x, current);
+	proxy_routes_done(&routes);
+	(void)proxy_routes_read(&to->labels, &routes, NULL);
 	LIST_EACH (r, &routes)
-		STRS_EACH (host, &r->hosts)
-			claim_restrict(view, stack, r, host, to);
-	parts_restrict(stack, (const struct service *)store_named(view, KIND_SERVICE, to->name),
-		       to);
-	/* A service that had another name in the target passes on its restricted paths too. */
-	LIST_EACH (r, &routes)
-		STRS_EACH (host, &r->hosts) {
-			const struct service *from = proxy_claim_owner(view, host, r->path, NULL);
-
-			if (is_replaced(from, stack, to) && !str_same(from->spec.name, to->name))
-				parts_restrict(stack, from, to);
-		}
+		claims_restrict(&x, r);
+	LIST_EACH (current, &restricted)
+		parts_restrict(&x, current);
 }

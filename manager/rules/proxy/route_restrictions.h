@@ -11,13 +11,19 @@
 #include "model/swarm/service.h"
 #include "model/swarm/stack/stack_record.h"
 
+/* What the rollback of a stack leads to. */
+struct routes_target {
+	const struct stack_content *content;
+	const struct store *pruned; /* the state without the services that it removes */
+};
+
 /* Returns whether any route in the labels has a password or allowed addresses. */
 bool routes_are_restricted(const struct strmap *labels);
 /*
  * Gives the routes of `to`, the target of a rollback, the restrictions that their hosts and paths
- * have in `view`. A restricted path that `to` serves only as part of a wider route gets a route of
- * its own. `stack` is the target of a stack's rollback, in which the routes of the stack's other
- * services count too, or else NULL.
+ * have in `view`. A restricted host or path that `to` serves only as part of a wider route gets a
+ * route of its own. `stack` is the target of a stack's rollback, in which the routes of the stack's
+ * other services count too, or else NULL.
  */
-void route_restrictions_keep(const struct store *view, const struct stack_content *stack,
+void route_restrictions_keep(const struct store *view, const struct routes_target *stack,
 			     struct service_spec *to);
