@@ -124,7 +124,11 @@ def test_silent_streams_send_heartbeats_only_on_request(swarm):
         assert any(line == b"\n" for line in streams.pop("/watch?"))
         for path, stream in streams.items():
             assert (stream.headers["X-Accel-Buffering"], stream.headers["X-Shoal-Warning"]) == ("no", None), path
-            assert stream.read(2 * len(beats[path])) == 2 * beats[path], path
+            if path.startswith("/proxy/logs"):  # It also reports what the log has lost in other tests' bursts.
+                lines = (line for line in stream if not line.startswith(b'{"Reason":"lost"'))
+                assert next(lines) + next(lines) == 2 * beats[path]
+            else:
+                assert stream.read(2 * len(beats[path])) == 2 * beats[path], path
         swarm.ask("m1", "DELETE", "/services/quiet")
         assert plain.read() == b""
 
