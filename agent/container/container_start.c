@@ -125,10 +125,13 @@ static int start_check_clean(struct start *s)
 		       s->op.live->c->name);
 }
 
+/* The worker retries a task after the specific error, and a restart policy after -EAGAIN. */
 static int start_check_lease(struct start *s)
 {
-	return engine_writers_may_start(s->op.live->engine, s->op.live->c, &s->err) < 0 ? -EAGAIN
-											: 0;
+	const struct container_live *l = s->op.live;
+	int rc = engine_writers_may_start(l->engine, l->c, &s->err);
+
+	return rc < 0 && !l->c->task ? -EAGAIN : rc;
 }
 
 /* ---- Step 2: the containers that must be running first, and addresses ---- */

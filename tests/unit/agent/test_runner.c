@@ -1,13 +1,17 @@
 /*
- * Tests of a role change while a node's tasks are starting.
+ * Tests of what can interrupt a task's start: a role change, and the loss of a lease.
  *
- * The worker is closed with operations in flight, and a new one is opened on the same engine. The
- * tests use real containers and need root.
+ * For a role change, the worker is closed with operations in flight, and a new one is opened on the
+ * same engine. The tests use real containers and need root.
  */
 #include "unit/agent/engine_rig.h"
 
+#include "agent/engine/volumes/engine_writers.h"
 #include "agent/worker/runner_engine.h"
 #include "agent/worker/worker.h"
+#include "base/clock_boot.h"
+#include "base/str.h"
+#include "model/problem/reason.h"
 
 #define TASK "1000000000000000000000000"
 
@@ -15,7 +19,8 @@ static struct runner_engine *runner;
 static struct worker *worker;
 static char path_of_db[96];
 static enum task_state state, awaited;
-static bool reached;
+static bool reached, awaits_lease;
+static struct mount volume; /* of the task, if it has a source */
 
 static void on_report(void *arg, const char *task, const struct task_status *status)
 {
@@ -24,6 +29,7 @@ static void on_report(void *arg, const char *task, const struct task_status *sta
 	if (status->err && *status->err)
 		print_message("%s: %s\n", status->message, status->err);
 	state = status->state;
+	awaits_lease = str_same(status->reason, REASON_LEASE);
 	reached |= state == awaited || task_state_final(state);
 }
 
@@ -41,7 +47,8 @@ static void open_worker(void)
 
 static void assign(const char *command)
 {
-	struct container_spec container = {.image = (char *)"busybox"};
+	struct container_spec container = {.image = (char *)"busybox",
+					   .mounts = {&volume, volume.source != NULL}};
 	struct network_attachment host = {.target = (char *)"host"};
 	struct template tpl = {.service = (char *)"svc",
 			       .service_name = (char *)"svc",
@@ -122,11 +129,52 @@ static void what_is_being_started_is_taken_over(void **s)
 	change_while(TASK_STARTING);
 }
 
+#define LOOP_UNTIL(condition)                                               \
+	for (uint64_t end = clock_mono_ms() + RIG_TIMEOUT_MS; !(condition); \
+	     uv_run(&rig.loop, UV_RUN_NOWAIT))                              \
+	assert_true(clock_mono_ms() < end)
+
+static bool is_starting(void)
+{
+	const struct container *c = engine_container_of_task(rig.engine, TASK);
+
+	return c && c->phase != PHASE_STOPPED;
+}
+
+static void a_start_that_loses_its_lease_waits_for_it(void **s)
+{
+	const struct task_node node = {.id = "me", .hostname = "here", .os = "linux"};
+	CLEANUP(strmap_done) struct strmap volumes = {0};
+	bool left = false;
+
+	volume = (struct mount){
+		.type = (char *)"volume", .source = (char *)"leased", .target = (char *)"/data"};
+	strmap_set(&volumes, volume.source, "");
+	(void)snprintf(path_of_db, sizeof path_of_db, "%s/worker-lease.db", rig.dir);
+	state = TASK_NEW;
+	runner = runner_engine_new(rig.engine, &node);
+	open_worker();
+	assign("while :; do sleep 1; done");
+	LOOP_UNTIL(is_starting());
+	engine_writers_lease(rig.engine, "lease", &volumes, 0);
+	LOOP_UNTIL(awaits_lease || state >= TASK_RUNNING);
+	assert_true(awaits_lease);
+	engine_writers_lease(rig.engine, "lease", &volumes, clock_boot_ms() + RIG_TIMEOUT_MS);
+	until(TASK_RUNNING);
+	assert_one_runs();
+	worker_leave(worker, on_left, &left);
+	rig_until(&left);
+	worker_close(worker);
+	runner_engine_free(runner);
+	volume = (struct mount){0};
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(what_is_being_made_is_taken_over),
 		TEST(what_is_being_started_is_taken_over),
+		TEST(a_start_that_loses_its_lease_waits_for_it),
 	};
 
 	if (!is_privileged())
