@@ -219,7 +219,21 @@ def test_cancelling_an_interrupted_restart_removes_a_container_with_rm(daemon, a
     wait_for("its removal", lambda: not api.containers(all=True))
 
 
+@pytest.fixture
+def private_mounts(daemon, monkeypatch):
+    """A mount namespace that another test creates would copy the daemon's mounts, and keep their file systems open."""
+    daemon.stop()
+    with monkeypatch.context() as patch:
+        patch.setattr(daemon, "wrapper", ["unshare", "--mount"])
+        daemon.start()
+    yield
+    daemon.remove_containers()
+    daemon.stop()
+    daemon.start()
+
+
 @pytest.mark.slow
+@pytest.mark.usefixtures("private_mounts")
 def test_an_exit_waits_until_a_local_volume_has_written_its_data(daemon, api, tmp_path):
     """The volume's device is a file on a frozen file system, so its unmount cannot finish."""
     def run(*argv):
