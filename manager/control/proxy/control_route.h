@@ -7,7 +7,8 @@
 #pragma once
 
 #include "manager/control/control.h"
-#include "manager/rules/proxy/route_restrictions.h"
+
+struct routes_target;
 
 /*
  * Calls service_spec_check(), validates the route against the store, and gives its secret's full

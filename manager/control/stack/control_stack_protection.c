@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "manager/control/backup/control_protection.h"
 #include "manager/control/proxy/control_route.h"
+#include "manager/rules/proxy/route_restrictions.h"
 #include "manager/control/stack/control_stack_impl.h"
 #include "manager/rules/backup/service_protection.h"
 #include "model/service/mount.h"
