@@ -570,6 +570,25 @@ static void each_host_of_a_route_keeps_its_own_restrictions(void **state)
 	assert_label("shop_web", "admin.host", "b.com,a.com");
 }
 
+static void a_route_that_cannot_be_split_is_restricted_whole(void **state)
+{
+	auto_buf routes = BUF_INIT(SIZE_MAX);
+	auto_buf hosts = BUF_INIT(SIZE_MAX);
+
+	for (unsigned i = 1; i < LIMIT_SERVICE_ROUTES; i++)
+		(void)buf_addf(&routes, AND("r%u.host", "h%u.com"), i, i);
+	for (unsigned i = 1; i < LIMIT_ROUTE_HOSTS; i++)
+		(void)buf_addf(&hosts, ",h%u.com", i);
+	for (int i = 0; i < 2; i++) {
+		auto_free char *older =
+			i ? xasprintf(WEB_AT(HOST("*.a.com%s")), buf_text(&hosts))
+			  : xasprintf(WEB_AT(HOST("x.a.com") "%s"), buf_text(&routes));
+
+		roll_back_between(older, WEB_AT(HOST("x.a.com") AND("path", "/admin") OFFICE));
+		assert_label("shop_web", "allow", "10.1.0.0/16");
+	}
+}
+
 static const char *const random_paths[] = {"/", "/a", "/a/b"};
 
 /* Returns shop_web with up to three routes, which may conflict. The caller frees it. */
@@ -760,6 +779,7 @@ int main(void)
 		RIG_TEST(a_rollback_keeps_a_restricted_path_apart),
 		RIG_TEST(a_rollback_keeps_a_restricted_path_across_wildcards),
 		RIG_TEST(each_host_of_a_route_keeps_its_own_restrictions),
+		RIG_TEST(a_route_that_cannot_be_split_is_restricted_whole),
 		RIG_TEST(random_rollbacks_open_nothing_and_serve_the_same_paths),
 		RIG_TEST(automatic_rollbacks_and_those_of_clients_keep_restrictions),
 		RIG_TEST(the_rollback_of_a_stack_keeps_restrictions_across_services),
