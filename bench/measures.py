@@ -103,11 +103,12 @@ def idle(target):
 
 @measure(hosts=1, rounds=1)
 def shim(target):
-    """private memory of what stands between daemon and container, the median of ten"""
-    made = create_running(target.api, target.image, 10)
+    """private memory of what stands between daemon and container, the median of 30"""
+    # The first few shims start before there is a spare to fork them, and so are twice as large.
+    made = create_running(target.api, target.image, 30)
     shims = [pid for name in ("shoal-shim", "containerd-shim-runc-v2")
              for pid in target.hosts.processes(target.hosts.nodes[0], name)]
-    assert len(shims) == 10, shims
+    assert len(shims) == 30, shims
     try:
         while True:
             yield {"shim_memory": statistics.median(
