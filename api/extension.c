@@ -365,6 +365,7 @@ static bool member_is_false_dry_run(const struct api_req *r, const char *key, co
 
 int extension_body_check(const struct api_req *r, struct err *e)
 {
+	struct json_arena_space space;
 	struct json_arena arena;
 	json_t *body, *value;
 	const char *key;
@@ -374,7 +375,7 @@ int extension_body_check(const struct api_req *r, struct err *e)
 	if (!r->body_is_json || !ascii_find(r->body->p, r->body->len, "\"dry", strlen("\"dry")) ||
 	    !route_writes(r))
 		return 0;
-	json_arena_begin(&arena);
+	json_arena_begin(&arena, &space, sizeof space);
 	body = json_loadb(r->body->p, r->body->len, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
 	json_object_foreach (body, key, value)
 		if (member_is_false_dry_run(r, key, value))

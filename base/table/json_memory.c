@@ -4,13 +4,11 @@
 #include "base/table/json_memory.h"
 
 #include <malloc.h>
-#include <pthread.h>
 #include <stdint.h>
 #include <string.h>
 
 #include "base/crypt/secret_memory.h"
 
-static pthread_once_t installed = PTHREAD_ONCE_INIT;
 static _Thread_local struct json_arena *arena;
 static _Thread_local bool locked;
 
@@ -20,7 +18,7 @@ static void *json_malloc(size_t size)
 	struct json_arena *a = arena;
 	void *p;
 
-	if (locked || !a || !a->open || size >= JSON_ARENA_BYTES - a->used) {
+	if (locked || !a || !a->open || size >= a->size - a->used) {
 		if (a)
 			a->spilled = true;
 		return locked ? secret_new(size) : malloc(size);
@@ -32,7 +30,7 @@ static void *json_malloc(size_t size)
 
 static void json_free(void *p)
 {
-	if (!p || (arena && (uintptr_t)p - (uintptr_t)arena->bytes < JSON_ARENA_BYTES))
+	if (!p || (arena && (uintptr_t)p - (uintptr_t)arena->bytes < arena->size))
 		return;
 	if (secret_owns(p)) {
 		secret_free(p, secret_size(p));
@@ -42,17 +40,14 @@ static void json_free(void *p)
 	free(p);
 }
 
-static void install(void)
+__attribute__((constructor)) static void install(void)
 {
 	json_set_alloc_funcs(json_malloc, json_free);
 }
 
-void json_arena_begin(struct json_arena *a)
+void json_arena_begin(struct json_arena *a, void *bytes, size_t size)
 {
-	(void)pthread_once(&installed, install);
-	a->used = 0;
-	a->open = true;
-	a->spilled = false;
+	*a = (struct json_arena){.bytes = bytes, .size = size, .open = true};
 	arena = a;
 }
 
@@ -66,6 +61,5 @@ void json_arena_end(struct json_arena *a, json_t *root)
 
 void json_memory_lock(bool on)
 {
-	(void)pthread_once(&installed, install);
 	locked = on;
 }

@@ -1,8 +1,8 @@
 /*
  * jansson's allocator.
  *
- * It wipes what jansson frees, because that holds parts of JSON texts that may contain secrets. The
- * first call of a function below installs it; each function affects only the calling thread.
+ * It wipes what jansson frees, because that holds parts of JSON texts that may contain secrets. It
+ * is installed before main(). Each function affects only the calling thread.
  */
 #pragma once
 
@@ -10,20 +10,24 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define JSON_ARENA_BYTES 8192
+/* Room for a typical request. */
+struct json_arena_space {
+	_Alignas(max_align_t) char bytes[8192];
+};
 
 /*
  * jansson makes several allocations for each value. While an arena is open, the first of them come
- * from it, which suffices for a typical request.
+ * from it.
  */
 struct json_arena {
-	_Alignas(max_align_t) char bytes[JSON_ARENA_BYTES];
-	size_t used;
+	char *bytes;
+	size_t size, used;
 	bool open;
 	bool spilled; /* something was allocated elsewhere */
 };
 
-void json_arena_begin(struct json_arena *a);
+/* `bytes` must have the alignment of max_align_t, and `size` must be a multiple of that. */
+void json_arena_begin(struct json_arena *a, void *bytes, size_t size);
 /* Frees `root`, which must hold all values in the arena or be NULL, and wipes the arena. */
 void json_arena_end(struct json_arena *a, json_t *root);
 

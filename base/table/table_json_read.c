@@ -443,12 +443,13 @@ int json_read_noting(const struct table *t, const char *text, size_t n, void *re
 		     json_unknown_found *found, void *arg, struct err *e)
 {
 	bool has_unknown = false;
+	struct json_arena_space space;
 	struct json_arena arena;
 	json_error_t why;
 	json_t *value;
 	int rc;
 
-	json_arena_begin(&arena);
+	json_arena_begin(&arena, &space, sizeof space);
 	value = json_loadb(text, n, JSON_DECODE_ANY, &why);
 	arena.open = false; /* what jansson allocates from here on may become part of `ret` */
 	if (value)

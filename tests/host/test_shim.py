@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import select
 import signal
 import socket
@@ -724,3 +725,11 @@ def test_private_memory(make):
         private = sum(int(l.split()[1]) for l in rollup.splitlines()
                       if l.startswith(("Private_Clean", "Private_Dirty")))
         assert private <= 700, rollup
+
+
+@sanitizers.skip_test(sanitizers.MEMORY)
+def test_the_parsed_configuration_leaves_no_pages_behind(make):
+    c = make(["/bin/sleep", "100"]).create().start()
+    smaps = pathlib.Path("/proc/%d/smaps" % c.shim_pid).read_text()
+    heap_kb = int(re.search(r"\[heap\].*?^Private_Dirty: +(\d+)", smaps, re.M | re.S)[1])
+    assert heap_kb * 1024 <= 8 * os.sysconf("SC_PAGESIZE"), smaps

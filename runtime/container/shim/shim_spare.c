@@ -4,6 +4,7 @@
 #include "runtime/container/shim/shim_spare.h"
 
 #include <fcntl.h>
+#include <jansson.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -41,6 +42,7 @@ int shim_spare_serve(int socket, char *dir, struct shim_assignment *ret, struct 
 	sigaddset(&term, SIGTERM);
 	(void)sigprocmask(SIG_UNBLOCK, &term, NULL);
 	ret->empty_mounts = rootfs_empty_create();
+	json_object_seed(0);            /* otherwise each shim would, and so copy a page */
 	(void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps the shims */
 	for (int forks = 0; forks < LIMIT_SPARE_FORKS; forks++) {
 		pid_t pid;

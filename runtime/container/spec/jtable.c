@@ -9,8 +9,15 @@
 
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/table/json_memory.h"
 
 #define PATH_MAX_LEN 256
+
+/*
+ * The parsed tree is kept in one block. Small blocks would be scattered over the heap, and malloc's
+ * cache of them would keep their pages in a shim for the container's whole life.
+ */
+#define TREE_BYTES (64 * 1024)
 
 #define LOAD_FLAGS (JSON_REJECT_DUPLICATES | JSON_DECODE_ANY)
 
@@ -378,28 +385,40 @@ static int read_object(struct jt_reader *r, const struct jt_type *t, json_t *o, 
 	return 0;
 }
 
+static int read_root(struct jt_reader *r, const struct jt_type *t, const char *json, size_t n,
+		     const char *what, void *p)
+{
+	auto_free void *space = xmalloc(TREE_BYTES);
+	struct json_arena arena;
+	json_error_t je;
+	json_t *root;
+	int rc;
+
+	json_arena_begin(&arena, space, TREE_BYTES);
+	root = json_loadb(json, n, LOAD_FLAGS, &je);
+	if (!root && json_error_code(&je) == json_error_numeric_overflow)
+		root = load_with_large_integers(json, n, &je);
+	if (!root)
+		rc = err_set(r->e, -EINVAL, "%s, line %d: %s", what, je.line, je.text);
+	else if (!json_is_object(root))
+		rc = err_set(r->e, -EINVAL, "%s must be a JSON object", what);
+	else
+		rc = read_object(r, t, root, p);
+	json_arena_end(&arena, root);
+	return rc;
+}
+
 int jt_parse(const struct jt_type *t, const char *json, size_t n, bool strict, const char *what,
 	     void *p, struct err *e)
 {
 	struct jt_reader r = {.strict = strict, .e = e};
-	json_error_t je;
-	json_t *root;
 	int rc;
 
 	jt_init(t, p);
 	if (n > LIMIT_SPEC_JSON)
 		return err_set(e, -EINVAL, "%s is larger than %u bytes", what, LIMIT_SPEC_JSON);
-	root = json_loadb(json, n, LOAD_FLAGS, &je);
-	if (!root && json_error_code(&je) == json_error_numeric_overflow)
-		root = load_with_large_integers(json, n, &je);
-	if (!root)
-		return err_set(e, -EINVAL, "%s, line %d: %s", what, je.line, je.text);
 	r.len = (size_t)snprintf(r.path, sizeof(r.path), "%s: ", what);
-	if (!json_is_object(root))
-		rc = err_set(e, -EINVAL, "%s must be a JSON object", what);
-	else
-		rc = read_object(&r, t, root, p);
-	json_decref(root);
+	rc = read_root(&r, t, json, n, what, p);
 	if (rc < 0)
 		jt_done(t, p);
 	return rc;
