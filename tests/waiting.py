@@ -77,6 +77,7 @@ def check_latency(name, seconds, limit):
     as `bench/run latency` does. `name` is the figure's name there. Call it from the test function itself.
     """
     __tracebackhide__ = True
+    assert name.isidentifier(), f"`bench/run latency` cannot read {name!r}; use letters, digits and underscores"
     print(f"latency: {name} {seconds * 1000:.1f} ms, limit {limit * 1000:g} ms")
     if os.environ.get("SHOAL_CHECK_LATENCY"):
         assert seconds <= limit, f"{name} took {seconds:.3f} s; the limit is {limit:g} s"

@@ -253,7 +253,7 @@ def test_status_names_a_cause_whenever_most_requests_fail(swarm, visitors, name)
     wait_for("most requests to fail", lambda: visitors.mostly_fail(name, requests[-1][0]))
     wait_for("the route's problem", lambda: "[route-failing, " in shoal(swarm, "status", f"{name}_app").stdout)
     explained = wait_for("the cause", lambda: visitors.explained.get(f"{name}_app"))
-    check_latency(f"the cause of {name}", explained - visitors.first_failure(name), OUTAGE_S)
+    check_latency(f"cause_of_{name.replace('-', '_')}", explained - visitors.first_failure(name), OUTAGE_S)
 
 
 @pytest.mark.parametrize("name", ["update-loopback", "update-other-port", "update-no-port"])

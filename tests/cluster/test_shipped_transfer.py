@@ -110,7 +110,7 @@ def test_each_node_gets_the_files_and_a_change_and_a_rollback(swarm):
     began = time.monotonic()
     deploy(swarm, "all", {"site/index": "two"}, service, via="m3")
     wait_served(swarm, "all", "two", len(NODES))
-    check_latency("a changed file on all nodes", time.monotonic() - began, 3)
+    check_latency("ship_change_on_all_nodes", time.monotonic() - began, 3)
     ok(swarm, "m1", "stack", "rollback", "--detach", "--to=1", "all")
     wait_served(swarm, "all", "one", len(NODES))
     for node in NODES:
