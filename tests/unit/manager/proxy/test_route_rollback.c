@@ -1,0 +1,320 @@
+/*
+ * Tests that a rollback keeps the passwords and allowed addresses of HTTP routes.
+ */
+#include "unit/manager/proxy/route_rig.h"
+
+#include "base/limits/swarm/routes.h"
+#include "base/str.h"
+#include "manager/rules/update/service_spec.h"
+#include "model/value/proxy/http_name.h"
+#include "unit/seed.h"
+
+#define OFFICE AND("allow", "10.1.0.0/16")
+#define ADMIN_AT(host) AND("admin.host", host) AND("admin.path", "/admin")
+#define ADMIN_FOR(subnet) AND("admin.allow", subnet)
+#define NAMED_FOR(host, subnet) "," NAMED(host) AND("ui.allow", subnet)
+
+/* Compares a route label of a service. A NULL `value` stands for none. */
+static void assert_label(const char *service, const char *label, const char *value)
+{
+	auto_free char *key = xasprintf(HTTP_LABEL ".%s", label);
+
+	assert_string_equal(str_or_empty(strmap_get(&service_of(service)->spec.labels, key)),
+			    str_or_empty(value));
+}
+
+static void roll_back_between(const char *older, const char *current)
+{
+	if (service_of("shop_web"))
+		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+	assert_done(deploy(ADMIN, older));
+	assert_done(deploy(ADMIN, current));
+	assert_done(roll_back(ADMIN));
+	assert_int_equal(route_status("shop_web"), 1);
+}
+
+static void a_rollback_keeps_the_restrictions_of_a_host(void **state)
+{
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHOP_USERS, USER("ann")));
+	roll_back_between(WEB_AT(HOST("a.com") AND("port", "81")),
+			  WEB_AT(HOST("a.com") AND("auth", "users") OFFICE));
+	assert_label("shop_web", "port", "81");
+	assert_label("shop_web", "auth", "shop_users");
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") AND("port", "81"))));
+	assert_label("shop_web", "auth", NULL);
+	roll_back_between(WEB_AT(HOST("a.com") AND("auth", "users")), WEB_AT(HOST("a.com")));
+	assert_label("shop_web", "auth", "shop_users");
+
+	/* Hosts and paths match, and not the names of routes. */
+	roll_back_between(WEB_AT(HOST("x.a.com") AND("path", "/api")),
+			  WEB_AT(NAMED("*.a.com") AND("ui.auth", "users")));
+	assert_label("shop_web", "auth", "shop_users");
+	roll_back_between(WEB_AT(HOST("a.com")), WEB_AT(HOST("b.com") OFFICE));
+	assert_label("shop_web", "allow", NULL);
+
+	roll_back_between(WEB_AT(HOST("a.com") AND("allow", "10.0.0.0/8")),
+			  WEB_AT(HOST("a.com") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	roll_back_between(WEB_AT(HOST("a.com") OFFICE),
+			  WEB_AT(HOST("a.com") AND("allow", "10.0.0.0/8")));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+}
+
+static void a_rollback_keeps_a_restricted_path_apart(void **state)
+{
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHOP_USERS, USER("ann")));
+	roll_back_between(WEB_AT(HOST("a.com") AND("port", "81")),
+			  WEB_AT(HOST("a.com") ADMIN_AT("a.com") AND("admin.auth", "users")));
+	assert_label("shop_web", "auth", NULL);
+	assert_label("shop_web", "admin.path", "/admin");
+	assert_label("shop_web", "admin.port", "81");
+	assert_label("shop_web", "admin.auth", "shop_users");
+
+	roll_back_between(WEB_AT(HOST("*.a.com")),
+			  WEB_AT(HOST("*.a.com") NAMED_FOR("x.a.com", "10.1.0.0/16")));
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "restricted-1.host", "x.a.com");
+	assert_label("shop_web", "restricted-1.allow", "10.1.0.0/16");
+
+	roll_back_between(WEB_AT(HOST("a.com") AND("path", "/app") AND("strip-path", "true")),
+			  WEB_AT(HOST("a.com") AND("path", "/app/admin") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+}
+
+static void a_rollback_keeps_a_restricted_path_across_wildcards(void **state)
+{
+	roll_back_between(WEB_AT(HOST("x.a.com")),
+			  WEB_AT(HOST("*.a.com") ADMIN_AT("*.a.com") ADMIN_FOR("10.1.0.0/16")));
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "admin.host", "x.a.com");
+	assert_label("shop_web", "admin.allow", "10.1.0.0/16");
+
+	/* An exact name hides the wildcard, so its other paths need that name too. */
+	roll_back_between(WEB_AT(HOST("*.a.com")), WEB_AT(HOST("*.a.com,x.a.com") ADMIN_AT(
+							   "x.a.com") ADMIN_FOR("10.1.0.0/16")));
+	assert_label("shop_web", "host", "*.a.com,x.a.com");
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "admin.host", "x.a.com");
+	assert_label("shop_web", "admin.allow", "10.1.0.0/16");
+}
+
+static void each_host_of_a_route_keeps_its_own_restrictions(void **state)
+{
+	roll_back_between(WEB_AT(HOST("a.com,b.com,c.com")),
+			  WEB_AT(HOST("a.com") OFFICE NAMED_FOR("b.com,c.com", "10.0.0.0/8")));
+	assert_label("shop_web", "host", "a.com");
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_label("shop_web", "restricted-1.host", "b.com,c.com");
+	assert_label("shop_web", "restricted-1.allow", "10.0.0.0/8");
+
+	roll_back_between(WEB_AT(HOST("a.com,b.com")),
+			  WEB_AT(HOST("a.com") NAMED_FOR("b.com", "10.0.0.0/8")));
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "restricted-1.host", "b.com");
+
+	/* A name that returns with the rollback leads to the same site. */
+	roll_back_between(WEB_AT(HOST("b.com,a.com")), WEB_AT(HOST("a.com") OFFICE));
+	assert_label("shop_web", "host", "b.com,a.com");
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	roll_back_between(WEB_AT(HOST("*.a.com")), WEB_AT(HOST("x.a.com") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	roll_back_between(WEB_AT(HOST("b.com,a.com")),
+			  WEB_AT(HOST("a.com") ADMIN_AT("a.com") ADMIN_FOR("10.1.0.0/16")));
+	assert_label("shop_web", "admin.host", "b.com,a.com");
+}
+
+static void a_route_that_cannot_be_split_is_restricted_whole(void **state)
+{
+	auto_buf routes = BUF_INIT(SIZE_MAX);
+	auto_buf hosts = BUF_INIT(SIZE_MAX);
+
+	for (unsigned i = 1; i < LIMIT_SERVICE_ROUTES; i++)
+		(void)buf_addf(&routes, AND("r%u.host", "h%u.com"), i, i);
+	for (unsigned i = 1; i < LIMIT_ROUTE_HOSTS; i++)
+		(void)buf_addf(&hosts, ",h%u.com", i);
+	for (int i = 0; i < 2; i++) {
+		auto_free char *older =
+			i ? xasprintf(WEB_AT(HOST("*.a.com%s")), buf_text(&hosts))
+			  : xasprintf(WEB_AT(HOST("x.a.com") "%s"), buf_text(&routes));
+
+		roll_back_between(older, WEB_AT(HOST("x.a.com") AND("path", "/admin") OFFICE));
+		assert_label("shop_web", "allow", "10.1.0.0/16");
+	}
+}
+
+static const char *const random_paths[] = {"/", "/a", "/a/b"};
+
+/* Returns shop_web with up to three routes, which may conflict. The caller frees it. */
+static char *random_service(unsigned *seed)
+{
+	static const char *const hosts[] = {"x.a.com", "y.a.com", "*.a.com", "x.a.com,y.a.com",
+					    "*.a.com,y.a.com"};
+	auto_buf labels = BUF_INIT(SIZE_MAX);
+
+	for (int i = rand_r(seed) % 3; i >= 0; i--) {
+		const int subnet = rand_r(seed) % 3;
+		const char *host = hosts[(size_t)rand_r(seed) % ARRAY_LEN(hosts)];
+
+		(void)buf_addf(&labels, AND("r%d.host", "%s") AND("r%d.path", "%s"), i, host, i,
+			       random_paths[(size_t)rand_r(seed) % ARRAY_LEN(random_paths)]);
+		if (subnet)
+			(void)buf_addf(&labels, AND("r%d.allow", "10.%d.0.0/16"), i, subnet);
+	}
+	return xasprintf(WEB_AT("%s"), buf_text(&labels) + 1);
+}
+
+/* Returns the subnet that the proxy admits to the host and path, "" for all, or NULL for no route.
+ */
+static const char *admitted(const struct proxy_routes *routes, const char *host, const char *path)
+{
+	const struct proxy_route *found = NULL;
+	const char *name = "*.a.com";
+
+	LIST_EACH (r, routes)
+		if (proxy_route_has_host(r, host))
+			name = host;
+	LIST_EACH (r, routes)
+		if (proxy_route_has_host(r, name) && http_path_is_within(path, r->path) &&
+		    (!found || strlen(r->path) > strlen(found->path)))
+			found = r;
+	return !found ? NULL : found->allow.n ? found->allow.v[0] : "";
+}
+
+static bool deploy_routes(const char *text, struct proxy_routes *ret)
+{
+	return deploy(ADMIN, text) == 0 &&
+	       proxy_routes_read(&service_of("shop_web")->spec.labels, ret, NULL) > 0;
+}
+
+static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
+{
+	static const char *const hosts[] = {"x.a.com", "y.a.com", "z.a.com"};
+	unsigned seed = (unsigned)test_seed();
+
+	for (int round = 0; round < 400; round++) {
+		auto_free char *first = random_service(&seed), *second = random_service(&seed);
+		auto_routes older = {0};
+		auto_routes current = {0};
+		auto_routes result = {0};
+
+		if (service_of("shop_web"))
+			assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+		if (str_same(first, second) || !deploy_routes(first, &older) ||
+		    !deploy_routes(second, &current))
+			continue;
+		assert_done(roll_back(ADMIN));
+		assert_true(proxy_routes_read(&service_of("shop_web")->spec.labels, &result, NULL) >
+			    0);
+		for (size_t i = 0; i < ARRAY_LEN(hosts) * ARRAY_LEN(random_paths); i++) {
+			const char *host = hosts[i % ARRAY_LEN(hosts)];
+			const char *path = random_paths[i / ARRAY_LEN(hosts)];
+			const char *before = admitted(&current, host, path);
+			const char *after = admitted(&result, host, path);
+
+			if (!after != !admitted(&older, host, path) ||
+			    (after && str_is_set(before) && !str_same(before, after)))
+				fail_msg("%s%s admits %s after the rollback from %s to %s", host,
+					 path, after ? after : "nobody", second, first);
+		}
+	}
+}
+
+static void automatic_rollbacks_and_those_of_clients_keep_restrictions(void **state)
+{
+	struct changes out;
+	struct service *s;
+
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com"))));
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") OFFICE)));
+	s = object_clone(&service_of("shop_web")->o);
+	assert_done(ask_as(ADMIN, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
+							   .id = s->o.id,
+							   .version = s->o.version.index,
+							   .service = s->previous_spec,
+							   .update.auth_before = true}));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	changes_init(&out);
+	service_spec_roll_back(s, false, store, s->o.updated, &out);
+	assert_true(label_is(&s->spec.labels, HTTP_ALLOW_LABEL, "10.1.0.0/16"));
+	changes_done(&out);
+	object_free(&s->o);
+}
+
+static void stack_roll_back_to(uint64_t version)
+{
+	struct stack_request r = {.name = unconst("shop"), .to_version = version};
+
+	assert_done(
+		ask_as("ci", (struct control_request){.op = CONTROL_STACK_ROLLBACK, .stack = &r}));
+}
+
+static void the_rollback_of_a_stack_keeps_restrictions_across_services(void **state)
+{
+	const char *const api = API_AT(HOST("a.com") AND("path", "/api"));
+
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_done(secret_put("ci", KIND_SECRET, SHOP_USERS, USER("ann")));
+	assert_true(stack_changes(WEB_AT(HOST("a.com") AND("port", "81")), api, NULL));
+	assert_true(stack_changes(WEB_AT(HOST("a.com") AND("auth", "users")), api, NULL));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "port", "81");
+	assert_label("shop_web", "auth", "shop_users");
+	assert_label("shop_api", "auth", NULL);
+
+	/* The site has moved to the other service, and has a further restricted path. */
+	assert_true(stack_changes(
+		WEB_AT(""),
+		API_AT(HOST("a.com") OFFICE ADMIN_AT("a.com") AND("admin.auth", "users") AND(
+			"v1.host", "a.com") AND("v1.path", "/api") AND("v1.auth", "users")),
+		NULL));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_label("shop_web", "admin.auth", "shop_users");
+	assert_label("shop_web", "v1.host", NULL);
+	assert_label("shop_api", "auth", "shop_users");
+}
+
+static void the_rollback_of_a_stack_keeps_the_restrictions_of_a_pruned_service(void **state)
+{
+	const char *const admin = API_AT(HOST("a.com") AND("path", "/admin") OFFICE);
+
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_true(stack_changes(WEB_AT(HOST("a.com")), NULL, NULL));
+	assert_true(stack_changes(WEB_AT(HOST("a.com")), admin, NULL));
+	stack_roll_back_to(1);
+	assert_null(service_of("shop_api"));
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "restricted-1.path", "/admin");
+	assert_label("shop_web", "restricted-1.allow", "10.1.0.0/16");
+}
+
+static void a_service_that_the_rollback_of_a_stack_leaves_keeps_its_path(void **state)
+{
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_true(stack_changes(WEB_AT(HOST("a.com")), NULL, NULL));
+	assert_true(stack_changes(WEB_AT(HOST("a.com") AND("port", "81")), NULL, NULL));
+	assert_done(deploy(ADMIN, API_AT("'" LABEL_STACK "':'shop'," HOST("a.com")
+						 AND("path", "/admin") OFFICE)));
+	stack_roll_back_to(1);
+	assert_int_equal(route_status("shop_api"), 1);
+	assert_label("shop_web", "restricted-1.path", NULL);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		RIG_TEST(a_rollback_keeps_the_restrictions_of_a_host),
+		RIG_TEST(a_rollback_keeps_a_restricted_path_apart),
+		RIG_TEST(a_rollback_keeps_a_restricted_path_across_wildcards),
+		RIG_TEST(each_host_of_a_route_keeps_its_own_restrictions),
+		RIG_TEST(a_route_that_cannot_be_split_is_restricted_whole),
+		RIG_TEST(random_rollbacks_open_nothing_and_serve_the_same_paths),
+		RIG_TEST(automatic_rollbacks_and_those_of_clients_keep_restrictions),
+		RIG_TEST(the_rollback_of_a_stack_keeps_restrictions_across_services),
+		RIG_TEST(the_rollback_of_a_stack_keeps_the_restrictions_of_a_pruned_service),
+		RIG_TEST(a_service_that_the_rollback_of_a_stack_leaves_keeps_its_path),
+	};
+
+	return RUN_TESTS(tests);
+}
