@@ -339,9 +339,9 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 	x.result = c->answer->stack = xcalloc(1, sizeof *x.result);
 	x.result->time = c->now_ns;
 	str_set(&c->answer->id, r->stack->name);
+	x.view = store_branch(c->view);
 	if (x.target)
 		stack_target_take(&x);
-	x.view = store_branch(c->view);
 	stack_stage(&x);
 	stack_preconditions_check(&x);
 	stack_content_check(&x);

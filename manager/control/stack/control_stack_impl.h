@@ -8,6 +8,7 @@
 
 #include "base/strset.h"
 #include "manager/control/stack/control_stack.h"
+#include "manager/rules/proxy/route_restrictions.h"
 #include "manager/rules/stack/stack_results.h"
 #include "manager/store/store_branch.h"
 #include "model/allocation/port_index.h"
@@ -17,6 +18,7 @@
 /* How a rollback differs from its target. See control_stack_target.c. */
 struct stack_rollback {
 	struct stack_content content;
+	struct routes_target routes;
 	struct strmap spared, substituted; /* the keys are services */
 	bool repeated;                     /* the stack has already been rolled back */
 	bool restores_secrets;   /* it was asked to, or undoes a deployment that has failed */
@@ -113,8 +115,11 @@ void stack_target_check(struct stack_change *x);
 void stack_target_done(struct stack_change *x);
 /* Returns the pins that a rollback gives to a service of x->content, as a shallow copy. */
 struct image_pins stack_target_pins(const struct stack_change *x, const struct service_spec *spec);
-/* Reports the service as unchanged and returns true, if a rollback leaves it as it is. */
-bool stack_target_spares(struct stack_change *x, const char *name);
+/*
+ * Reports the service as unchanged and returns true, if a rollback leaves it as it is. A spared
+ * service still changes if a restricted path of another service falls to it.
+ */
+bool stack_target_spares(struct stack_change *x, const struct service_spec *spec);
 
 /* Sets v->unchanged for the request's new version. `previous` may be NULL. */
 void stack_unchanged_set(const struct stack_change *x, const struct stack_version *previous,

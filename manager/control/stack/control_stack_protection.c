@@ -278,7 +278,6 @@ void stack_route_restrictions_inherit(struct stack_change *x, struct service_spe
 {
 	CLEANUP(strs_done) struct strs warnings = {0};
 
-	control_routes_keep(x->control->view, &(struct routes_target){x->content, x->view}, spec,
-			    &warnings);
+	control_routes_keep(x->control->view, &x->rollback.routes, spec, &warnings);
 	warnings_note(x, spec->name, &warnings);
 }

@@ -579,7 +579,7 @@ void stack_services_apply(struct stack_change *x)
 	LIST_EACH (wanted, &x->content->services) {
 		struct service_spec spec;
 
-		if (stack_target_spares(x, wanted->name))
+		if (stack_target_spares(x, wanted))
 			continue;
 		if (!dependency_is_replaced(x, wanted->name) &&
 		    stack_commit_service_spare(x, wanted))

@@ -298,6 +298,7 @@ void stack_target_take(struct stack_change *x)
 	content_compose(x, &c);
 	variables_check(x);
 	x->content = &x->rollback.content;
+	routes_target_init(&x->rollback.routes, x->content, x->view);
 	x->result->restores = current && v->restores ? v->restores : v->number;
 	if (x->request->to_version && c.result >= STACK_FAILED)
 		stack_note_add(x, KIND_STACK, stack, NULL, 0,
@@ -342,6 +343,7 @@ void stack_target_check(struct stack_change *x)
 
 void stack_target_done(struct stack_change *x)
 {
+	routes_target_done(&x->rollback.routes);
 	table_done(&stack_content_table, &x->rollback.content);
 	strmap_done(&x->rollback.spared);
 	strmap_done(&x->rollback.substituted);
@@ -349,14 +351,32 @@ void stack_target_done(struct stack_change *x)
 
 struct image_pins stack_target_pins(const struct stack_change *x, const struct service_spec *spec)
 {
+	if (strmap_get(&x->rollback.spared, spec->name))
+		return (struct image_pins){0}; /* It keeps its own. */
 	if (strmap_get(&x->rollback.substituted, spec->name))
 		return substitute_find(x, spec->name)->images;
 	return stack_version_pins(x->control->view, x->request->name, x->target, spec);
 }
 
-bool stack_target_spares(struct stack_change *x, const char *name)
+/* Returns whether the service would serve a restricted path of another one with its routes. */
+static bool routes_need_restrictions(const struct stack_change *x, const struct service_spec *spec)
 {
-	if (!strmap_get(&x->rollback.spared, name))
+	struct service_spec copy = {.name = spec->name};
+	bool same;
+
+	LIST_EACH (l, &spec->labels)
+		strmap_set(&copy.labels, l->key, l->value);
+	route_restrictions_keep(x->control->view, &x->rollback.routes, &copy);
+	same = route_labels_equal(&copy.labels, &spec->labels);
+	strmap_done(&copy.labels);
+	return !same;
+}
+
+bool stack_target_spares(struct stack_change *x, const struct service_spec *spec)
+{
+	const char *name = spec->name;
+
+	if (!strmap_get(&x->rollback.spared, name) || routes_need_restrictions(x, spec))
 		return false;
 	if (update_is_paused(stack_service_before(x, name)->update_status))
 		stack_note_add(

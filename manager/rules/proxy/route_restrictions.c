@@ -17,6 +17,9 @@
 #include "model/value/proxy/http_name.h"
 #include "model/value/proxy/route_label.h"
 
+#define NOBODY "0.0.0.0/32" /* no client has this address */
+#define REDIRECTS_MAX 8     /* routes can redirect in a circle */
+
 struct rollback {
 	const struct store *view;
 	const struct routes_target *stack; /* NULL for the rollback of one service */
@@ -34,6 +37,22 @@ bool routes_are_restricted(const struct strmap *labels)
 	       route_label_exists(labels, HTTP_ALLOW_LABEL, NULL);
 }
 
+void routes_target_init(struct routes_target *t, const struct stack_content *content,
+			const struct store *pruned)
+{
+	*t = (struct routes_target){content, pruned,
+				    xcalloc(content->services.n, sizeof *t->routes)};
+	for (size_t i = 0; i < content->services.n; i++)
+		(void)proxy_routes_read(&content->services.v[i].labels, &t->routes[i], NULL);
+}
+
+void routes_target_done(struct routes_target *t)
+{
+	for (size_t i = 0; t->content && i < t->content->services.n; i++)
+		proxy_routes_done(&t->routes[i]);
+	free(t->routes);
+}
+
 /* ---- Which route serves a request ---- */
 
 /* Returns the wildcard that matches the host. The caller frees it. */
@@ -42,17 +61,22 @@ static char *wildcard_of(const char *host)
 	return xasprintf("*%s", host + strcspn(host, "."));
 }
 
+static bool routes_have_host(const struct proxy_routes *routes, const char *host)
+{
+	LIST_EACH (r, routes)
+		if (proxy_route_has_host(r, host))
+			return true;
+	return false;
+}
+
 /* Returns the route that the proxy would select among these for the host and path, or NULL. */
 static const struct proxy_route *route_serving(const struct proxy_routes *routes, const char *host,
 					       const char *path)
 {
 	auto_free char *wildcard = wildcard_of(host);
 	const struct proxy_route *found = NULL;
-	const char *name = wildcard;
+	const char *name = routes_have_host(routes, host) ? host : wildcard;
 
-	LIST_EACH (r, routes)
-		if (proxy_route_has_host(r, host))
-			name = host;
 	LIST_EACH (r, routes)
 		if (proxy_route_has_host(r, name) && http_path_is_within(path, r->path) &&
 		    (!found || strlen(r->path) > strlen(found->path)))
@@ -74,6 +98,34 @@ static const struct service *service_serving(const struct store *view, const cha
 		slash[slash == prefix] = '\0';
 	}
 	return s;
+}
+
+/* Returns the host to which the request is redirected at present, or NULL. The caller frees it. */
+static char *redirect_target(const struct store *view, const char *host, const char *path)
+{
+	const struct service *s = service_serving(view, host, path);
+	auto_free char *wildcard = wildcard_of(host);
+	const struct proxy_route *r;
+	auto_routes routes = {0};
+
+	if (s && route_label_exists(&s->spec.labels, HTTP_REDIRECT_LABEL, NULL))
+		(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
+	r = route_serving(&routes, host, path);
+	return r && strs_has(&r->redirects, proxy_route_has_host(r, host) ? host : wildcard)
+		       ? xstrdup(r->hosts.v[0])
+		       : NULL;
+}
+
+/* Returns the host at which the request ends after all redirects. The caller frees it. */
+static char *host_followed(const struct store *view, const char *host, const char *path)
+{
+	char *last = xstrdup(host), *next;
+
+	for (int i = 0; i < REDIRECTS_MAX && (next = redirect_target(view, last, path)); i++) {
+		free(last);
+		last = next;
+	}
+	return last;
 }
 
 /* Returns whether the rollback can take routes from `s`, which may be NULL. */
@@ -104,7 +156,7 @@ static bool host_is_named(const struct rollback *x, const char *host)
 	struct store_search w;
 
 	for (size_t i = 0; x->stack && i < x->stack->content->services.n; i++)
-		if (route_labels_claim(&x->stack->content->services.v[i].labels, host, NULL))
+		if (routes_have_host(&x->stack->routes[i], host))
 			return true;
 	store_search_start(&w, x->view, store_range_route(host, NULL));
 	while ((s = store_search_next(&w)))
@@ -122,17 +174,13 @@ static bool route_is_overridden(const struct rollback *x, const struct proxy_rou
 	if (!x->stack)
 		return false;
 	name = host_is_named(x, host) ? xstrdup(host) : wildcard_of(host);
-	LIST_EACH (spec, &x->stack->content->services) {
-		auto_routes routes = {0};
-
-		if (!str_same(spec->name, x->to->name))
-			(void)proxy_routes_read(&spec->labels, &routes, NULL);
-		LIST_EACH (other, &routes)
+	for (size_t i = 0; i < x->stack->content->services.n; i++)
+		LIST_EACH (other, &x->stack->routes[i])
 			if (proxy_route_has_host(other, name) &&
 			    http_path_is_within(path, other->path) &&
-			    strlen(other->path) > strlen(r->path))
+			    strlen(other->path) > strlen(r->path) &&
+			    !str_same(x->stack->content->services.v[i].name, x->to->name))
 				return true;
-	}
 	return false;
 }
 
@@ -172,8 +220,9 @@ static void route_label_set(struct strmap *labels, const char *route, const char
  * addresses stays, so that a rollback can undo the opening of a site.
  */
 static struct restriction restriction_missing(const struct rollback *x, const struct proxy_route *r,
-					      const char *host, const char *path)
+					      const char *name, const char *path)
 {
+	auto_free char *host = host_followed(x->view, name, path);
 	const struct service *from = service_serving(x->view, host, path);
 	struct restriction missing = {0};
 	const struct proxy_route *current;
@@ -189,6 +238,11 @@ static struct restriction restriction_missing(const struct rollback *x, const st
 		missing.allow = route_label_get(&from->spec.labels, route_id_name(current->id),
 						HTTP_ALLOW_LABEL);
 	return missing;
+}
+
+static bool restriction_is_set(struct restriction value)
+{
+	return value.auth || value.allow;
 }
 
 static bool restrictions_equal(struct restriction a, struct restriction b)
@@ -272,14 +326,17 @@ static void hosts_split(const struct rollback *x, const struct proxy_route *r, c
  * Adds the hosts of `current` to the routes that would serve them through a wildcard. A route for
  * only one path of such a host would hide the wildcard from its other paths.
  */
-static void wildcards_expand(const struct rollback *x, const struct proxy_route *current)
+static void wildcards_expand(const struct rollback *x, const struct proxy_routes *older,
+			     const struct proxy_route *current)
 {
-	STRS_EACH (host, &current->hosts) {
+	const char *host;
+
+	for (size_t i = 0; (host = proxy_route_host(current, i)); i++) {
 		auto_free char *wildcard = wildcard_of(host);
 		auto_routes routes = {0};
 
-		if (!route_labels_claim(&x->to->labels, wildcard, NULL) ||
-		    route_labels_claim(&x->to->labels, host, NULL) || host_is_named(x, host))
+		if (!routes_have_host(older, wildcard) || host_is_named(x, host) ||
+		    route_labels_claim(&x->to->labels, host, NULL))
 			continue;
 		(void)proxy_routes_read(&x->to->labels, &routes, NULL);
 		LIST_EACH (r, &routes) {
@@ -302,8 +359,9 @@ static void wildcards_expand(const struct rollback *x, const struct proxy_route 
 }
 
 /*
- * Restricts the own path of `r` as on the first of its hosts that is in use. That includes the
- * names that return with the rollback, which lead to the same site. Other hosts may leave `r`.
+ * Restricts the own path of `r` as on the first of its hosts, or else of its redirecting names,
+ * that is in use. That includes the names that return with the rollback, which lead to the same
+ * site. Other hosts may leave `r`.
  */
 static void claims_restrict(const struct rollback *x, const struct proxy_route *r)
 {
@@ -311,6 +369,9 @@ static void claims_restrict(const struct rollback *x, const struct proxy_route *
 	bool moved[LIMIT_ROUTE_HOSTS] = {0}, in_use[LIMIT_ROUTE_HOSTS] = {0}, splits = false;
 	auto_buf hosts = BUF_INIT(SIZE_MAX);
 
+	for (size_t i = r->redirects.n; i-- > 0;)
+		if (is_affected(x, service_serving(x->view, r->redirects.v[i], r->path)))
+			common = restriction_missing(x, r, r->redirects.v[i], r->path);
 	for (size_t i = r->hosts.n; i-- > 0;) {
 		const char *host = r->hosts.v[i];
 
@@ -333,14 +394,22 @@ static void claims_restrict(const struct rollback *x, const struct proxy_route *
 				buf_text(&hosts));
 }
 
-/* Returns whether `current` serves its path on the host at present. */
+/* Returns whether a request for the name and the path of `current` leads to it at present. */
 static bool route_reaches(const struct rollback *x, const struct proxy_route *current,
-			  const char *host)
+			  const char *name)
 {
+	auto_free char *host = host_followed(x->view, name, current->path);
 	auto_free char *wildcard = wildcard_of(host);
 
 	return strs_has(&current->hosts, host) || (strs_has(&current->hosts, wildcard) &&
 						   !proxy_claim_owner(x->view, host, NULL, NULL));
+}
+
+/* Returns whether `r`, which is one of `routes`, will serve the host and path. */
+static bool route_will_serve(const struct rollback *x, const struct proxy_routes *routes,
+			     const struct proxy_route *r, const char *host, const char *path)
+{
+	return route_serving(routes, host, path) == r && !route_is_overridden(x, r, host, path);
 }
 
 /* Restricts the path of `current` where the wider route `r` serves it, also on returning names. */
@@ -349,17 +418,16 @@ static void part_restrict(const struct rollback *x, const struct proxy_routes *r
 {
 	struct restriction missing[LIMIT_ROUTE_HOSTS] = {0}, shared = {0};
 	bool moved[LIMIT_ROUTE_HOSTS] = {0};
+	const char *host;
 
-	STRS_EACH (host, &r->hosts)
-		if (route_reaches(x, current, host))
+	for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
+		if (!restriction_is_set(shared) && route_reaches(x, current, host))
 			shared = restriction_missing(x, r, host, current->path);
-	for (size_t i = 0; i < r->hosts.n && (shared.auth || shared.allow); i++) {
-		const char *host = r->hosts.v[i];
-
+	for (size_t i = 0; i < r->hosts.n && restriction_is_set(shared); i++) {
+		host = r->hosts.v[i];
 		if ((route_reaches(x, current, host) ||
 		     !service_serving(x->view, host, current->path)) &&
-		    route_serving(routes, host, current->path) == r &&
-		    !route_is_overridden(x, r, host, current->path))
+		    route_will_serve(x, routes, r, host, current->path))
 			missing[i] = shared;
 	}
 	hosts_split(x, r, current->path, route_id_name(current->id), missing,
@@ -372,52 +440,104 @@ static void parts_restrict(const struct rollback *x, const struct proxy_route *c
 
 	(void)proxy_routes_read(&x->to->labels, &routes, NULL);
 	LIST_EACH (r, &routes)
-		if (!str_same(r->path, current->path))
+		if (!str_same(r->path, current->path) &&
+		    http_path_is_within(current->path, r->path))
 			part_restrict(x, &routes, r, current);
 }
 
-/* Moves the restricted routes of `s` to `ret`, if the rollback replaces it and `seen` lacks it. */
-static void restricted_routes_add(const struct rollback *x, const struct service *s,
-				  struct strs *seen, struct proxy_routes *ret)
+/* Returns whether `r` serves the path on a host without the restrictions that it has there now. */
+static bool path_is_opened(const struct rollback *x, const struct proxy_routes *routes,
+			   const struct proxy_route *r, const char *path)
+{
+	STRS_EACH (host, &r->hosts)
+		if (http_path_is_within(path, r->path) &&
+		    restriction_is_set(restriction_missing(x, r, host, path)) &&
+		    route_will_serve(x, routes, r, host, path))
+			return true;
+	return false;
+}
+
+/* Closes each route that could not be split, and so would need different restrictions at once. */
+static void conflicts_close(const struct rollback *x, const struct proxy_routes *replaced)
 {
 	auto_routes routes = {0};
 
-	if (!s || !routes_are_restricted(&s->spec.labels) || strs_has(seen, s->o.id) ||
-	    !is_replaced(x, s))
-		return;
-	strs_add(seen, s->o.id);
-	(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
-	LIST_EACH (r, &routes)
-		if (r->auth || r->allow.n) {
-			*LIST_ADD(ret) = *r;
-			*r = (struct proxy_route){0};
-		}
+	(void)proxy_routes_read(&x->to->labels, &routes, NULL);
+	LIST_EACH (r, &routes) {
+		bool opens = path_is_opened(x, &routes, r, r->path);
+
+		LIST_EACH (current, replaced)
+			opens = opens || path_is_opened(x, &routes, r, current->path);
+		if (opens)
+			route_label_set(&x->to->labels, route_id_name(r->id), HTTP_ALLOW_LABEL,
+					NOBODY);
+	}
 }
 
-/* Collects the present restricted routes that the rollback replaces, and whose hosts may return. */
-static void restricted_routes_find(const struct rollback *x, const struct proxy_routes *routes,
-				   struct proxy_routes *ret)
+/* The present routes of those replaced services that have a restricted one. */
+struct replaced {
+	struct strs services; /* their IDs */
+	struct proxy_routes restricted, open;
+};
+
+static void replaced_done(struct replaced *r)
 {
-	CLEANUP(strs_done) struct strs seen = {0};
+	strs_done(&r->services);
+	proxy_routes_done(&r->restricted);
+	proxy_routes_done(&r->open);
+}
+
+static void replaced_add(const struct rollback *x, const struct service *s, struct replaced *ret)
+{
+	auto_routes routes = {0};
+
+	if (!s || !routes_are_restricted(&s->spec.labels) || strs_has(&ret->services, s->o.id) ||
+	    !is_replaced(x, s))
+		return;
+	strs_add(&ret->services, s->o.id);
+	(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
+	LIST_EACH (r, &routes) {
+		struct proxy_routes *list = r->auth || r->allow.n ? &ret->restricted : &ret->open;
+
+		*LIST_ADD(list) = *r;
+		*r = (struct proxy_route){0};
+	}
+}
+
+/* Adds the services that serve any path of the host at present. */
+static void replaced_add_host(const struct rollback *x, const char *host, struct replaced *ret)
+{
+	auto_free char *wildcard = wildcard_of(host);
 	const struct service *s;
 	struct store_search w;
 
-	s = (const struct service *)store_named(x->view, KIND_SERVICE, x->to->name);
-	restricted_routes_add(x, s, &seen, ret);
-	for (size_t i = 0; x->stack && i < routes->n; i++)
-		STRS_EACH (host, &routes->v[i].hosts) {
-			auto_free char *wildcard = wildcard_of(host);
+	if (*host == '*') /* No index leads to the names that it matches. */
+		stack_members_start(&w, x->view, KIND_SERVICE,
+				    str_or_empty(strmap_get(&x->to->labels, LABEL_STACK)));
+	else if (proxy_claim_owner(x->view, host, NULL, NULL))
+		store_search_start(&w, x->view, store_range_route(host, NULL));
+	else
+		store_search_start(&w, x->view, store_range_route(wildcard, NULL));
+	while ((s = store_search_next(&w)))
+		replaced_add(x, s, ret);
+}
 
-			if (*host == '*') /* No index leads to the names that it matches. */
-				stack_members_start(
-					&w, x->view, KIND_SERVICE,
-					str_or_empty(strmap_get(&x->to->labels, LABEL_STACK)));
-			else if (proxy_claim_owner(x->view, host, NULL, NULL))
-				store_search_start(&w, x->view, store_range_route(host, NULL));
-			else
-				store_search_start(&w, x->view, store_range_route(wildcard, NULL));
-			while ((s = store_search_next(&w)))
-				restricted_routes_add(x, s, &seen, ret);
+/* Collects the present routes that the rollback replaces, and whose hosts may return in `routes`.
+ */
+static void replaced_find(const struct rollback *x, const struct proxy_routes *routes,
+			  struct replaced *ret)
+{
+	const char *host;
+
+	replaced_add(x, (const struct service *)store_named(x->view, KIND_SERVICE, x->to->name),
+		     ret);
+	LIST_EACH (r, routes)
+		for (size_t i = 0; x->stack && (host = proxy_route_host(r, i)); i++) {
+			auto_free char *followed = host_followed(x->view, host, r->path);
+
+			replaced_add_host(x, host, ret);
+			if (!str_same(followed, host))
+				replaced_add_host(x, followed, ret);
 		}
 }
 
@@ -425,18 +545,21 @@ void route_restrictions_keep(const struct store *view, const struct routes_targe
 			     struct service_spec *to)
 {
 	const struct rollback x = {view, stack, to};
+	CLEANUP(replaced_done) struct replaced replaced = {0};
 	auto_routes routes = {0};
-	auto_routes restricted = {0};
 
 	if (proxy_routes_read(&to->labels, &routes, NULL) <= 0)
 		return;
-	restricted_routes_find(&x, &routes, &restricted);
-	LIST_EACH (current, &restricted)
-		wildcards_expand(&x, current);
+	replaced_find(&x, &routes, &replaced);
+	LIST_EACH (current, &replaced.restricted)
+		wildcards_expand(&x, &routes, current);
+	LIST_EACH (current, &replaced.open)
+		wildcards_expand(&x, &routes, current);
 	proxy_routes_done(&routes);
 	(void)proxy_routes_read(&to->labels, &routes, NULL);
 	LIST_EACH (r, &routes)
 		claims_restrict(&x, r);
-	LIST_EACH (current, &restricted)
+	LIST_EACH (current, &replaced.restricted)
 		parts_restrict(&x, current);
+	conflicts_close(&x, &replaced.restricted);
 }

@@ -5,6 +5,7 @@
 
 #include "base/limits/swarm/routes.h"
 #include "base/str.h"
+#include "manager/rules/proxy/route_restrictions.h"
 #include "manager/rules/update/service_spec.h"
 #include "model/value/proxy/http_name.h"
 #include "unit/seed.h"
@@ -143,6 +144,44 @@ static void a_route_that_cannot_be_split_is_restricted_whole(void **state)
 	}
 }
 
+static void a_rollback_keeps_restrictions_across_redirects(void **state)
+{
+	const char *const www = WEB_AT(HOST("www.a.com") AND("redirect-from", "a.com"));
+	const char *const bare = WEB_AT(HOST("a.com") AND("redirect-from", "www.a.com")
+						ADMIN_AT("a.com") ADMIN_FOR("10.1.0.0/16"));
+
+	roll_back_between(WEB_AT(HOST("a.com,www.a.com")), bare);
+	assert_label("shop_web", "admin.host", "a.com,www.a.com");
+	roll_back_between(www, bare);
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "admin.host", "www.a.com");
+	assert_label("shop_web", "admin.allow", "10.1.0.0/16");
+	roll_back_between(www, WEB_AT(HOST("a.com") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	roll_back_between(www, WEB_AT(HOST("a.com") ADMIN_AT("a.com") ADMIN_FOR("10.1.0.0/16")));
+	assert_label("shop_web", "admin.host", "www.a.com");
+}
+
+static void a_host_that_is_public_in_both_versions_stays_public(void **state)
+{
+	roll_back_between(WEB_AT(HOST("*.a.com")),
+			  WEB_AT(HOST("y.a.com") NAMED_FOR("x.a.com", "10.1.0.0/16")));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_label("shop_web", "restricted-1.host", "y.a.com");
+	assert_label("shop_web", "restricted-1.allow", NULL);
+}
+
+static void a_route_that_would_need_two_passwords_is_closed(void **state)
+{
+	assert_done(secret_put(ADMIN, KIND_SECRET, "{'Name':'admins'}", USER("ann")));
+	assert_done(secret_put(ADMIN, KIND_SECRET, "{'Name':'staff'}", USER("bob")));
+	roll_back_between(
+		WEB_AT(HOST("a.com") AND("path", "/app") AND("strip-path", "true")),
+		WEB_AT(HOST("a.com") AND("path", "/app/admin") AND("auth", "admins") "," NAMED(
+			"a.com") AND("ui.path", "/app/reports") AND("ui.auth", "staff")));
+	assert_label("shop_web", "allow", "0.0.0.0/32");
+}
+
 static const char *const random_paths[] = {"/", "/a", "/a/b"};
 
 /* Returns shop_web with up to three routes, which may conflict. The caller frees it. */
@@ -158,15 +197,17 @@ static char *random_service(unsigned *seed)
 
 		(void)buf_addf(&labels, AND("r%d.host", "%s") AND("r%d.path", "%s"), i, host, i,
 			       random_paths[(size_t)rand_r(seed) % ARRAY_LEN(random_paths)]);
+		if (*host != '*' && rand_r(seed) % 3 == 0)
+			(void)buf_addf(&labels, AND("r%d.redirect-from", "%c.a.com"), i,
+				       "xyz"[rand_r(seed) % 3]);
 		if (subnet)
 			(void)buf_addf(&labels, AND("r%d.allow", "10.%d.0.0/16"), i, subnet);
 	}
 	return xasprintf(WEB_AT("%s"), buf_text(&labels) + 1);
 }
 
-/* Returns the subnet that the proxy admits to the host and path, "" for all, or NULL for no route.
- */
-static const char *admitted(const struct proxy_routes *routes, const char *host, const char *path)
+static const struct proxy_route *selected(const struct proxy_routes *routes, const char *host,
+					  const char *path)
 {
 	const struct proxy_route *found = NULL;
 	const char *name = "*.a.com";
@@ -178,7 +219,62 @@ static const char *admitted(const struct proxy_routes *routes, const char *host,
 		if (proxy_route_has_host(r, name) && http_path_is_within(path, r->path) &&
 		    (!found || strlen(r->path) > strlen(found->path)))
 			found = r;
-	return !found ? NULL : found->allow.n ? found->allow.v[0] : "";
+	return found;
+}
+
+static bool redirects(const struct proxy_routes *routes, const char *host, const char *path)
+{
+	const struct proxy_route *r = selected(routes, host, path);
+
+	return r && strs_has(&r->redirects, host);
+}
+
+/* Returns the subnet that is admitted after at most one redirect, "" for all, or NULL for none. */
+static const char *admitted(const struct proxy_routes *routes, const char *host, const char *path)
+{
+	const struct proxy_route *r = selected(routes, host, path);
+
+	if (redirects(routes, host, path)) {
+		host = r->hosts.v[0];
+		r = redirects(routes, host, path) ? NULL : selected(routes, host, path);
+	}
+	return !r ? NULL : r->allow.n ? r->allow.v[0] : "";
+}
+
+/* Returns whether the rollback from `current` to `older` has treated the host and path rightly. */
+static bool result_is_right(const struct proxy_routes *older, const struct proxy_routes *current,
+			    const struct proxy_routes *result, const char *host, const char *path)
+{
+	const char *before = admitted(current, host, path), *after = admitted(result, host, path);
+
+	if (!selected(result, host, path) != !selected(older, host, path) ||
+	    redirects(result, host, path) != redirects(older, host, path))
+		return false;
+	if (!before || !after || redirects(result, host, path))
+		return true;
+	if (*before)
+		return strcmp(after, before) == 0;
+	if (*admitted(older, host, path))
+		return *after;
+	/* A public path may get the restrictions of a wider one that is not public. */
+	for (size_t i = 0; random_paths[i] != path; i++) {
+		const char *wider = admitted(current, host, random_paths[i]);
+
+		if ((!wider || *wider) && admitted(older, host, random_paths[i]))
+			return true;
+	}
+	return !*after;
+}
+
+/* A stack's rollback relies on this to leave a service alone. */
+static void assert_present_routes_stay(void)
+{
+	const struct service_spec *present = &service_of("shop_web")->spec;
+	struct service_spec *copy = table_dup(&service_spec_table, present);
+
+	route_restrictions_keep(store, NULL, copy);
+	assert_true(route_labels_equal(&copy->labels, &present->labels));
+	table_free(&service_spec_table, copy);
 }
 
 static bool deploy_routes(const char *text, struct proxy_routes *ret)
@@ -192,7 +288,7 @@ static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
 	static const char *const hosts[] = {"x.a.com", "y.a.com", "z.a.com"};
 	unsigned seed = (unsigned)test_seed();
 
-	for (int round = 0; round < 400; round++) {
+	for (int round = 0; round < 2000; round++) {
 		auto_free char *first = random_service(&seed), *second = random_service(&seed);
 		auto_routes older = {0};
 		auto_routes current = {0};
@@ -203,19 +299,18 @@ static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
 		if (str_same(first, second) || !deploy_routes(first, &older) ||
 		    !deploy_routes(second, &current))
 			continue;
+		assert_present_routes_stay();
 		assert_done(roll_back(ADMIN));
 		assert_true(proxy_routes_read(&service_of("shop_web")->spec.labels, &result, NULL) >
 			    0);
 		for (size_t i = 0; i < ARRAY_LEN(hosts) * ARRAY_LEN(random_paths); i++) {
 			const char *host = hosts[i % ARRAY_LEN(hosts)];
 			const char *path = random_paths[i / ARRAY_LEN(hosts)];
-			const char *before = admitted(&current, host, path);
-			const char *after = admitted(&result, host, path);
 
-			if (!after != !admitted(&older, host, path) ||
-			    (after && str_is_set(before) && !str_same(before, after)))
-				fail_msg("%s%s admits %s after the rollback from %s to %s", host,
-					 path, after ? after : "nobody", second, first);
+			if (!result_is_right(&older, &current, &result, host, path))
+				fail_msg("%s%s admits \"%s\" after the rollback from %s to %s",
+					 host, path, str_or_empty(admitted(&result, host, path)),
+					 second, first);
 		}
 	}
 }
@@ -309,6 +404,9 @@ int main(void)
 		RIG_TEST(a_rollback_keeps_a_restricted_path_across_wildcards),
 		RIG_TEST(each_host_of_a_route_keeps_its_own_restrictions),
 		RIG_TEST(a_route_that_cannot_be_split_is_restricted_whole),
+		RIG_TEST(a_rollback_keeps_restrictions_across_redirects),
+		RIG_TEST(a_host_that_is_public_in_both_versions_stays_public),
+		RIG_TEST(a_route_that_would_need_two_passwords_is_closed),
 		RIG_TEST(random_rollbacks_open_nothing_and_serve_the_same_paths),
 		RIG_TEST(automatic_rollbacks_and_those_of_clients_keep_restrictions),
 		RIG_TEST(the_rollback_of_a_stack_keeps_restrictions_across_services),

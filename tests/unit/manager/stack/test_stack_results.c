@@ -271,6 +271,30 @@ static void guarded_release(unsigned number, enum deployment_state verdict)
 	release(number, verdict);
 }
 
+static void a_rollback_on_failure_opens_no_path_of_an_unchanged_service(void **state)
+{
+	const char *const site = "'Labels':{'shoal.http.host':'a.com'}";
+	uint64_t template;
+
+	(void)add("web", site);
+	assert_done(apply(ADMIN));
+	pin("shop_web", BUILD_A);
+	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
+	template = service_of("shop_web")->template_version;
+	(void)add("web", site);
+	(void)add("admin", "'Labels':{'shoal.http.host':'a.com','shoal.http.path':'/admin',"
+			   "'shoal.http.allow':'10.1.0.0/16'}");
+	request.rollback_on_failure = true;
+	assert_done(apply(ADMIN));
+	conclude("shop_admin", DEPLOYMENT_FAILED);
+	assert_done(guard_fire(ADMIN, RECORD_INDEX));
+	assert_null(service_of("shop_admin"));
+	assert_true(label_is(&service_of("shop_web")->spec.labels, "shoal.http.restricted-1.allow",
+			     "10.1.0.0/16"));
+	assert_int_equal(service_of("shop_web")->template_version, template);
+	assert_string_equal(template_of("shop_web")->images.all.v[0].id, BUILD_A);
+}
+
 static void a_rollback_on_failure_undoes_only_its_own_deployment_once(void **state)
 {
 	uint64_t index;
@@ -350,6 +374,7 @@ int main(void)
 		STACK_TEST(a_rollback_releases_an_unchanged_service_that_waits_for_a_dependency),
 		STACK_TEST(a_rollback_runs_no_job_but_the_next_deployment_does),
 		STACK_TEST(a_failed_update_of_a_job_is_no_good_version_after_the_next),
+		STACK_TEST(a_rollback_on_failure_opens_no_path_of_an_unchanged_service),
 		STACK_TEST(a_rollback_on_failure_undoes_only_its_own_deployment_once),
 		STACK_TEST(a_rejected_digest_stays_out_until_the_tag_moves),
 		STACK_TEST(rejected_builds_are_forgotten_when_the_tag_moves),
