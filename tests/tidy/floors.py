@@ -7,10 +7,10 @@ import re
 
 from source import FLOORS, c_files, includes
 
-# base files that need libc alone: what the shim and the OCI command may use.
+# base files that need no library but libc and jansson: what the shim and the OCI command may use.
 BASE_LIBC = {"err", "mem", "buf", "log", "clock", "id", "file", "signal", "addr", "pump", "parse",
              "spawn", "str", "utf8", "below", "lookup", "resolve", "create", "xattrs", "clock_boot", "version",
-             "file_guard", "fnv", "hex"}
+             "file_guard", "fnv", "hex", "json_memory"}
 FREESTANDING = ("runtime/container", "runtime/oci", "main/shoal-shim", "main/shoal-oci")
 
 # What stands below each folder, nearest last. The folder itself is always allowed.
