@@ -522,8 +522,7 @@ static void replaced_add_host(const struct rollback *x, const char *host, struct
 		replaced_add(x, s, ret);
 }
 
-/* Collects the present routes that the rollback replaces, and whose hosts may return in `routes`.
- */
+/* Collects the present routes that the rollback replaces, and whose hosts `routes` may serve. */
 static void replaced_find(const struct rollback *x, const struct proxy_routes *routes,
 			  struct replaced *ret)
 {
