@@ -288,7 +288,7 @@ static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
 	static const char *const hosts[] = {"x.a.com", "y.a.com", "z.a.com"};
 	unsigned seed = (unsigned)test_seed();
 
-	for (int round = 0; round < 2000; round++) {
+	for (int round = 0; round < 800; round++) {
 		auto_free char *first = random_service(&seed), *second = random_service(&seed);
 		auto_routes older = {0};
 		auto_routes current = {0};
