@@ -16,6 +16,7 @@
 #include "base/str.h"
 #include "model/swarm/backup/restic_findings.h"
 #include "model/swarm/backup/restic_snapshot.h"
+#include "model/value/backup/host_path.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -61,8 +62,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	LIST_EACH (s, &list) {
 		assert(restic_id_is_valid(s->id) && (s == list.v || s[-1].time <= s->time));
 		assert(s->is_state || (str_is_set(s->service) && str_is_set(s->history)));
-		STRS_EACH (volume, &s->volumes)
-			assert(!strchr(volume, '/'));
+		STRS_EACH (volume, &s->volumes) {
+			auto_free char *dir = volume_dir_name(volume);
+
+			assert(!strchr(dir, '/') &&
+			       (volume_is_path(volume) || str_same(dir, volume)));
+		}
 	}
 	(void)engine_restic_check(&r, NULL);
 	if (restic_access_init(&access, &r, true, NULL) == 0) {
