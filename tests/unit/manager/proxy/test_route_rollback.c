@@ -182,6 +182,18 @@ static void a_route_that_would_need_two_passwords_is_closed(void **state)
 	assert_label("shop_web", "allow", "0.0.0.0/32");
 }
 
+static void a_route_of_a_full_service_that_would_need_two_lists_is_closed(void **state)
+{
+	auto_buf routes = BUF_INIT(SIZE_MAX);
+	auto_free char *older = NULL;
+
+	for (unsigned i = 1; i < LIMIT_SERVICE_ROUTES; i++)
+		(void)buf_addf(&routes, AND("r%u.host", "h%u.com"), i, i);
+	older = xasprintf(WEB_AT(HOST("a.com,b.com") "%s"), buf_text(&routes));
+	roll_back_between(older, WEB_AT(HOST("a.com") OFFICE NAMED_FOR("b.com", "10.2.0.0/16")));
+	assert_label("shop_web", "allow", "0.0.0.0/32");
+}
+
 static const char *const random_paths[] = {"/", "/a", "/a/b"};
 
 /* Returns shop_web with up to three routes, which may conflict. The caller frees it. */
@@ -407,6 +419,7 @@ int main(void)
 		RIG_TEST(a_rollback_keeps_restrictions_across_redirects),
 		RIG_TEST(a_host_that_is_public_in_both_versions_stays_public),
 		RIG_TEST(a_route_that_would_need_two_passwords_is_closed),
+		RIG_TEST(a_route_of_a_full_service_that_would_need_two_lists_is_closed),
 		RIG_TEST(random_rollbacks_open_nothing_and_serve_the_same_paths),
 		RIG_TEST(automatic_rollbacks_and_those_of_clients_keep_restrictions),
 		RIG_TEST(the_rollback_of_a_stack_keeps_restrictions_across_services),
