@@ -120,6 +120,9 @@ struct image_pins stack_target_pins(const struct stack_change *x, const struct s
  * service still changes if a restricted path of another service falls to it.
  */
 bool stack_target_spares(struct stack_change *x, const struct service_spec *spec);
+/* Pauses the failed update of a spared service again, which such a change has resumed in `s`. */
+void stack_target_pause_keep(const struct stack_change *x, const struct service *old,
+			     struct service *s);
 
 /* Sets v->unchanged for the request's new version. `previous` may be NULL. */
 void stack_unchanged_set(const struct stack_change *x, const struct stack_version *previous,

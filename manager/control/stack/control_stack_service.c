@@ -424,7 +424,9 @@ static enum stack_action stack_update_finish(struct stack_change *x, const struc
 			xasprintf("%s.%" PRIu64, old->o.id, old->template_version);
 	if (resumes)
 		wait_resume(x, s);
-	else if (update_is_paused(s->update_status))
+	else
+		stack_target_pause_keep(x, old, s);
+	if (!resumes && update_is_paused(s->update_status))
 		stack_note_add(x, KIND_SERVICE, name, NULL, 0,
 			       "the update of service %s has failed and stays paused; correct the "
 			       "service, or resume it with `shoal service update %s`",

@@ -16,6 +16,7 @@
 #include "manager/rules/stack/stack_amendment.h"
 #include "manager/rules/update/service_history.h"
 #include "manager/rules/update/service_images.h"
+#include "manager/rules/update/service_targets.h"
 #include "model/swarm/access/grant.h"
 #include "model/swarm/update/deployment.h"
 
@@ -386,4 +387,19 @@ bool stack_target_spares(struct stack_change *x, const struct service_spec *spec
 			name, name);
 	stack_part_commit(x, KIND_SERVICE, name, STACK_KEEP);
 	return true;
+}
+
+void stack_target_pause_keep(const struct stack_change *x, const struct service *old,
+			     struct service *s)
+{
+	if (!strmap_get(&x->rollback.spared, s->spec.name) || !service_is_paused(old) ||
+	    s->template_version != old->template_version)
+		return;
+	s->update.number = old->update.number;
+	s->update.total = old->update.total;
+	s->update.failed = old->update.failed;
+	table_free(&update_status_table, s->update_status);
+	s->update_status = table_dup(&update_status_table, old->update_status);
+	table_free(&deployment_table, s->deployment);
+	s->deployment = table_dup(&deployment_table, old->deployment);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/limits/swarm/routes.h"
+#include "manager/rules/proxy/route_serving.h"
 #include "manager/store/store_index.h"
 #include "model/proxy/users.h"
 #include "model/swarm/access/grant.h"
@@ -16,6 +17,8 @@
 #include "model/value/labels.h"
 #include "model/value/proxy/route_label.h"
 #include "scheduler/constraint.h"
+
+#define REDIRECTS_MAX 8 /* routes can redirect in a circle */
 
 const struct proxy_settings *proxy_enabled(const struct store *s)
 {
@@ -82,6 +85,45 @@ const struct service *proxy_claim_owner(const struct store *s, const char *host,
 		    route_labels_claim(&other->spec.labels, host, path))
 			owner = other;
 	return owner;
+}
+
+const struct service *service_serving(const struct store *view, const char *host, const char *path)
+{
+	auto_free char *wildcard = wildcard_of(host), *prefix = xstrdup(path);
+	const char *name = proxy_claim_owner(view, host, NULL, NULL) ? host : wildcard;
+	const struct service *s;
+
+	do
+		s = proxy_claim_owner(view, name, prefix, NULL);
+	while (!s && route_path_shorten(prefix));
+	return s;
+}
+
+/* Returns the host to which the request is redirected, or NULL. The caller frees it. */
+static char *redirect_target(const struct store *view, const char *host, const char *path)
+{
+	const struct service *s = service_serving(view, host, path);
+	auto_free char *wildcard = wildcard_of(host);
+	const struct proxy_route *r;
+	auto_routes routes = {0};
+
+	if (s && route_label_exists(&s->spec.labels, HTTP_REDIRECT_LABEL, NULL))
+		(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
+	r = route_serving(&routes, host, path);
+	return r && strs_has(&r->redirects, proxy_route_has_host(r, host) ? host : wildcard)
+		       ? xstrdup(r->hosts.v[0])
+		       : NULL;
+}
+
+char *host_followed(const struct store *view, const char *host, const char *path)
+{
+	char *last = xstrdup(host), *next;
+
+	for (int i = 0; i < REDIRECTS_MAX && (next = redirect_target(view, last, path)); i++) {
+		free(last);
+		last = next;
+	}
+	return last;
 }
 
 static int ui_route_get(const struct store *s, struct proxy_route *ret)

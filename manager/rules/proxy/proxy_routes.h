@@ -46,6 +46,10 @@ bool proxy_host_needs_certificate(const struct store *s, const char *host);
  */
 const struct service *proxy_claim_owner(const struct store *s, const char *host, const char *path,
 					const char *self);
+/* Returns the service that serves the host and path, or NULL. */
+const struct service *service_serving(const struct store *view, const char *host, const char *path);
+/* Returns the host at which the request ends after all redirects. The caller frees it. */
+char *host_followed(const struct store *view, const char *host, const char *path);
 /* Returns whether the object is a version of a secret with the credentials of a DNS provider. */
 bool proxy_secret_is_dns(const struct store *s, const struct object *o);
 /* Returns whether the host is the web UI's, which shares it with no service. */

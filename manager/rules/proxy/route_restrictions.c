@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/rules/proxy/proxy_routes.h"
+#include "manager/rules/proxy/route_serving.h"
 #include "manager/rules/stack/stack_state.h"
 #include "model/swarm/access/grant.h"
 #include "model/value/labels.h"
@@ -18,7 +19,6 @@
 #include "model/value/proxy/route_label.h"
 
 #define NOBODY "0.0.0.0/32" /* no client has this address */
-#define REDIRECTS_MAX 8     /* routes can redirect in a circle */
 
 struct rollback {
 	const struct store *view;
@@ -37,6 +37,11 @@ bool routes_are_restricted(const struct strmap *labels)
 	       route_label_exists(labels, HTTP_ALLOW_LABEL, NULL);
 }
 
+static bool route_is_restricted(const struct proxy_route *r)
+{
+	return r->auth || r->allow.n;
+}
+
 void routes_target_init(struct routes_target *t, const struct stack_content *content,
 			const struct store *pruned)
 {
@@ -53,80 +58,7 @@ void routes_target_done(struct routes_target *t)
 	free(t->routes);
 }
 
-/* ---- Which route serves a request ---- */
-
-/* Returns the wildcard that matches the host. The caller frees it. */
-static char *wildcard_of(const char *host)
-{
-	return xasprintf("*%s", host + strcspn(host, "."));
-}
-
-static bool routes_have_host(const struct proxy_routes *routes, const char *host)
-{
-	LIST_EACH (r, routes)
-		if (proxy_route_has_host(r, host))
-			return true;
-	return false;
-}
-
-/* Returns the route that the proxy would select among these for the host and path, or NULL. */
-static const struct proxy_route *route_serving(const struct proxy_routes *routes, const char *host,
-					       const char *path)
-{
-	auto_free char *wildcard = wildcard_of(host);
-	const struct proxy_route *found = NULL;
-	const char *name = routes_have_host(routes, host) ? host : wildcard;
-
-	LIST_EACH (r, routes)
-		if (proxy_route_has_host(r, name) && http_path_is_within(path, r->path) &&
-		    (!found || strlen(r->path) > strlen(found->path)))
-			found = r;
-	return found;
-}
-
-/* Returns the service that serves the host and path at present, or NULL. */
-static const struct service *service_serving(const struct store *view, const char *host,
-					     const char *path)
-{
-	auto_free char *wildcard = wildcard_of(host), *prefix = xstrdup(path);
-	const char *name = proxy_claim_owner(view, host, NULL, NULL) ? host : wildcard;
-	const struct service *s;
-
-	while (!(s = proxy_claim_owner(view, name, prefix, NULL)) && prefix[1]) {
-		char *slash = strrchr(prefix, '/');
-
-		slash[slash == prefix] = '\0';
-	}
-	return s;
-}
-
-/* Returns the host to which the request is redirected at present, or NULL. The caller frees it. */
-static char *redirect_target(const struct store *view, const char *host, const char *path)
-{
-	const struct service *s = service_serving(view, host, path);
-	auto_free char *wildcard = wildcard_of(host);
-	const struct proxy_route *r;
-	auto_routes routes = {0};
-
-	if (s && route_label_exists(&s->spec.labels, HTTP_REDIRECT_LABEL, NULL))
-		(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
-	r = route_serving(&routes, host, path);
-	return r && strs_has(&r->redirects, proxy_route_has_host(r, host) ? host : wildcard)
-		       ? xstrdup(r->hosts.v[0])
-		       : NULL;
-}
-
-/* Returns the host at which the request ends after all redirects. The caller frees it. */
-static char *host_followed(const struct store *view, const char *host, const char *path)
-{
-	char *last = xstrdup(host), *next;
-
-	for (int i = 0; i < REDIRECTS_MAX && (next = redirect_target(view, last, path)); i++) {
-		free(last);
-		last = next;
-	}
-	return last;
-}
+/* ---- Which route will serve a request ---- */
 
 /* Returns whether the rollback can take routes from `s`, which may be NULL. */
 static bool is_affected(const struct rollback *x, const struct service *s)
@@ -165,15 +97,22 @@ static bool host_is_named(const struct rollback *x, const char *host)
 	return !x->stack && route_labels_claim(&x->to->labels, host, NULL);
 }
 
-/* Returns whether another service of the stack's target takes the host and path from `r`. */
+/* Returns whether another service of the stack's target, or one that stays, serves the path. */
 static bool route_is_overridden(const struct rollback *x, const struct proxy_route *r,
 				const char *host, const char *path)
 {
-	auto_free char *name = NULL;
+	auto_free char *name = NULL, *prefix = NULL;
 
 	if (!x->stack)
 		return false;
 	name = host_is_named(x, host) ? xstrdup(host) : wildcard_of(host);
+	for (prefix = xstrdup(path); strlen(prefix) > strlen(r->path);
+	     (void)route_path_shorten(prefix)) {
+		const struct service *s = proxy_claim_owner(x->view, name, prefix, NULL);
+
+		if (s && !is_replaced(x, s))
+			return true;
+	}
 	for (size_t i = 0; i < x->stack->content->services.n; i++)
 		LIST_EACH (other, &x->stack->routes[i])
 			if (proxy_route_has_host(other, name) &&
@@ -182,6 +121,68 @@ static bool route_is_overridden(const struct rollback *x, const struct proxy_rou
 			    !str_same(x->stack->content->services.v[i].name, x->to->name))
 				return true;
 	return false;
+}
+
+/* ---- Where a site is at present ---- */
+
+/* Returns the service that serves the host and path, and its restricted route there or NULL. */
+static const struct service *restricted_route_find(const struct rollback *x, const char *host,
+						   const char *path, struct proxy_routes *routes,
+						   const struct proxy_route **ret)
+{
+	const struct service *s = service_serving(x->view, host, path);
+
+	if (is_affected(x, s) && routes_are_restricted(&s->spec.labels))
+		(void)proxy_routes_read(&s->spec.labels, routes, NULL);
+	*ret = route_serving(routes, host, path);
+	if (*ret && !route_is_restricted(*ret))
+		*ret = NULL;
+	return s;
+}
+
+/*
+ * Follows the names that `routes` will redirect to the host and path. Replaces `*found` with the
+ * host of each that is in use, and returns true at the first whose path is restricted.
+ */
+static bool redirects_search(const struct rollback *x, const struct proxy_routes *routes,
+			     const char *host, const char *path, char **found)
+{
+	LIST_EACH (r, routes) {
+		if (!str_same(r->hosts.v[0], host) || !http_path_is_within(path, r->path))
+			continue;
+		STRS_EACH (name, &r->redirects) {
+			auto_free char *last = host_followed(x->view, name, path);
+			const struct proxy_route *restricted;
+			auto_routes present = {0};
+
+			if (is_affected(
+				    x, restricted_route_find(x, last, path, &present, &restricted)))
+				str_set(found, last);
+			if (restricted)
+				return true;
+		}
+	}
+	return false;
+}
+
+/*
+ * Returns the host that has the site of `host` and the path at present. For a host that is not in
+ * use, that is a name which the rollback will redirect to it. The caller frees the result.
+ */
+static char *host_present(const struct rollback *x, const char *host, const char *path)
+{
+	char *found = host_followed(x->view, host, path);
+	auto_routes routes = {0};
+	bool restricted;
+
+	if (is_affected(x, service_serving(x->view, found, path)))
+		return found;
+	if (route_label_exists(&x->to->labels, HTTP_REDIRECT_LABEL, NULL))
+		(void)proxy_routes_read(&x->to->labels, &routes, NULL);
+	restricted = redirects_search(x, &routes, host, path, &found);
+	for (size_t i = 0; !restricted && x->stack && i < x->stack->content->services.n; i++)
+		restricted = redirects_search(x, &x->stack->routes[i], host, path, &found);
+	return found;
 }
 
 /* ---- Copying restrictions ---- */
@@ -222,15 +223,12 @@ static void route_label_set(struct strmap *labels, const char *route, const char
 static struct restriction restriction_missing(const struct rollback *x, const struct proxy_route *r,
 					      const char *name, const char *path)
 {
-	auto_free char *host = host_followed(x->view, name, path);
-	const struct service *from = service_serving(x->view, host, path);
+	auto_free char *host = host_present(x, name, path);
 	struct restriction missing = {0};
 	const struct proxy_route *current;
 	auto_routes routes = {0};
+	const struct service *from = restricted_route_find(x, host, path, &routes, &current);
 
-	if (is_affected(x, from) && routes_are_restricted(&from->spec.labels))
-		(void)proxy_routes_read(&from->spec.labels, &routes, NULL);
-	current = route_serving(&routes, host, path);
 	if (current && current->auth && !str_same(r->auth, current->auth))
 		missing.auth = route_label_get(&from->spec.labels, route_id_name(current->id),
 					       HTTP_AUTH_LABEL);
@@ -359,9 +357,8 @@ static void wildcards_expand(const struct rollback *x, const struct proxy_routes
 }
 
 /*
- * Restricts the own path of `r` as on the first of its hosts, or else of its redirecting names,
- * that is in use. That includes the names that return with the rollback, which lead to the same
- * site. Other hosts may leave `r`.
+ * Restricts the own path of `r` as on the first of its hosts that is in use. That includes the
+ * names that return with the rollback, which lead to the same site. Other hosts may leave `r`.
  */
 static void claims_restrict(const struct rollback *x, const struct proxy_route *r)
 {
@@ -369,11 +366,8 @@ static void claims_restrict(const struct rollback *x, const struct proxy_route *
 	bool moved[LIMIT_ROUTE_HOSTS] = {0}, in_use[LIMIT_ROUTE_HOSTS] = {0}, splits = false;
 	auto_buf hosts = BUF_INIT(SIZE_MAX);
 
-	for (size_t i = r->redirects.n; i-- > 0;)
-		if (is_affected(x, service_serving(x->view, r->redirects.v[i], r->path)))
-			common = restriction_missing(x, r, r->redirects.v[i], r->path);
 	for (size_t i = r->hosts.n; i-- > 0;) {
-		const char *host = r->hosts.v[i];
+		auto_free char *host = host_present(x, r->hosts.v[i], r->path);
 
 		in_use[i] = is_affected(x, service_serving(x->view, host, r->path));
 		if (in_use[i])
@@ -398,7 +392,7 @@ static void claims_restrict(const struct rollback *x, const struct proxy_route *
 static bool route_reaches(const struct rollback *x, const struct proxy_route *current,
 			  const char *name)
 {
-	auto_free char *host = host_followed(x->view, name, current->path);
+	auto_free char *host = host_present(x, name, current->path);
 	auto_free char *wildcard = wildcard_of(host);
 
 	return strs_has(&current->hosts, host) || (strs_has(&current->hosts, wildcard) &&
@@ -474,7 +468,7 @@ static void conflicts_close(const struct rollback *x, const struct proxy_routes 
 	}
 }
 
-/* The present routes of those replaced services that have a restricted one. */
+/* The present routes of replaced services. The public ones matter only beside a restricted one. */
 struct replaced {
 	struct strs services; /* their IDs */
 	struct proxy_routes restricted, open;
@@ -491,13 +485,13 @@ static void replaced_add(const struct rollback *x, const struct service *s, stru
 {
 	auto_routes routes = {0};
 
-	if (!s || !routes_are_restricted(&s->spec.labels) || strs_has(&ret->services, s->o.id) ||
-	    !is_replaced(x, s))
+	if (!s || (!ret->restricted.n && !routes_are_restricted(&s->spec.labels)) ||
+	    strs_has(&ret->services, s->o.id) || !is_replaced(x, s))
 		return;
 	strs_add(&ret->services, s->o.id);
 	(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
 	LIST_EACH (r, &routes) {
-		struct proxy_routes *list = r->auth || r->allow.n ? &ret->restricted : &ret->open;
+		struct proxy_routes *list = route_is_restricted(r) ? &ret->restricted : &ret->open;
 
 		*LIST_ADD(list) = *r;
 		*r = (struct proxy_route){0};
@@ -532,12 +526,19 @@ static void replaced_find(const struct rollback *x, const struct proxy_routes *r
 		     ret);
 	LIST_EACH (r, routes)
 		for (size_t i = 0; x->stack && (host = proxy_route_host(r, i)); i++) {
-			auto_free char *followed = host_followed(x->view, host, r->path);
+			auto_free char *followed = host_present(x, host, r->path);
 
 			replaced_add_host(x, host, ret);
 			if (!str_same(followed, host))
 				replaced_add_host(x, followed, ret);
 		}
+}
+
+static int path_length_compare(const void *a, const void *b)
+{
+	const struct proxy_route *p = a, *q = b;
+
+	return (int)strlen(p->path) - (int)strlen(q->path);
 }
 
 void route_restrictions_keep(const struct store *view, const struct routes_target *stack,
@@ -550,6 +551,13 @@ void route_restrictions_keep(const struct store *view, const struct routes_targe
 	if (proxy_routes_read(&to->labels, &routes, NULL) <= 0)
 		return;
 	replaced_find(&x, &routes, &replaced);
+	if (replaced.restricted.n) {
+		/* The first search has skipped public services until it found a restriction. */
+		replaced_find(&x, &routes, &replaced);
+		/* What a path lacks depends on the routes that the wider paths have got. */
+		qsort(replaced.restricted.v, replaced.restricted.n, sizeof *replaced.restricted.v,
+		      path_length_compare);
+	}
 	LIST_EACH (current, &replaced.restricted)
 		wildcards_expand(&x, &routes, current);
 	LIST_EACH (current, &replaced.open)

@@ -35,20 +35,29 @@ static inline int route_status(const char *service)
 	return proxy_route_get(store, id_of(service), &r, &last);
 }
 
-/* Applies the stack shop with these services, and returns whether that changed the store. */
-static inline bool stack_changes(const char *first, const char *second, const char *third)
+/* Applies the stack shop with these services, and returns the request's result. */
+static inline int stack_try(const char *first, const char *second, const char *third)
 {
 	const char *const texts[] = {first, second, third};
 	struct stack_request r = {.name = xstrdup("shop")};
-	uint64_t before = store_version(store);
+	int rc;
 
 	for (size_t i = 0; i < ARRAY_LEN(texts) && texts[i]; i++) {
 		auto_free struct service_spec *spec = service_parse(texts[i]);
 
 		*LIST_ADD(&r.content.services) = *spec;
 	}
-	assert_done(ask_as("ci", (struct control_request){.op = CONTROL_STACK_APPLY, .stack = &r}));
+	rc = ask_as("ci", (struct control_request){.op = CONTROL_STACK_APPLY, .stack = &r});
 	table_done(&stack_request_table, &r);
+	return rc;
+}
+
+/* Applies the stack shop with these services, and returns whether that changed the store. */
+static inline bool stack_changes(const char *first, const char *second, const char *third)
+{
+	uint64_t before = store_version(store);
+
+	assert_done(stack_try(first, second, third));
 	return store_version(store) != before;
 }
 

@@ -6,6 +6,7 @@
 #include "base/limits/swarm/routes.h"
 #include "base/str.h"
 #include "manager/rules/proxy/route_restrictions.h"
+#include "manager/rules/stack/stack_state.h"
 #include "manager/rules/update/service_spec.h"
 #include "model/value/proxy/http_name.h"
 #include "unit/seed.h"
@@ -162,6 +163,50 @@ static void a_rollback_keeps_restrictions_across_redirects(void **state)
 	assert_label("shop_web", "admin.host", "www.a.com");
 }
 
+static void a_restored_redirect_opens_no_narrower_route(void **state)
+{
+	const char *const www =
+		WEB_AT(HOST("www.a.com") AND("redirect-from", "a.com") ADMIN_AT("www.a.com"));
+
+	roll_back_between(www, WEB_AT(HOST("a.com") ADMIN_AT("a.com") ADMIN_FOR("10.1.0.0/16")));
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "admin.allow", "10.1.0.0/16");
+	roll_back_between(www, WEB_AT(HOST("a.com") OFFICE));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_label("shop_web", "admin.allow", "10.1.0.0/16");
+
+	/* Of two names that will lead to the site, only the second is restricted. */
+	roll_back_between(WEB_AT(HOST("www.a.com") AND("redirect-from", "a.com,b.com")),
+			  WEB_AT(HOST("a.com") NAMED_FOR("b.com", "10.1.0.0/16")));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+}
+
+static void a_host_that_another_service_redirects_keeps_its_restrictions(void **state)
+{
+	assert_done(deploy(ADMIN, WEB_AT(HOST("www.a.com") AND("path", "/api"))));
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") AND("path", "/api") OFFICE)));
+	assert_done(deploy(ADMIN, API_AT(HOST("a.com") AND("redirect-from", "www.a.com"))));
+	assert_done(roll_back(ADMIN));
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+}
+
+#define PART(name, path, users) \
+	AND(name ".host", "a.com") AND(name ".path", path) AND(name ".auth", users)
+
+static void nested_paths_keep_their_restrictions_whatever_their_names(void **state)
+{
+	assert_done(secret_put(ADMIN, KIND_SECRET, "{'Name':'admins'}", USER("ann")));
+	assert_done(secret_put(ADMIN, KIND_SECRET, "{'Name':'staff'}", USER("bob")));
+	roll_back_between(WEB_AT(HOST("a.com")),
+			  WEB_AT(HOST("a.com") AND("auth", "staff")
+					 PART("panel", "/admin", "admins")
+						 PART("help", "/admin/help", "staff")));
+	assert_label("shop_web", "panel.auth", "admins");
+	assert_label("shop_web", "panel.allow", NULL);
+	assert_label("shop_web", "help.auth", "staff");
+	assert_label("shop_web", "help.allow", NULL);
+}
+
 static void a_host_that_is_public_in_both_versions_stays_public(void **state)
 {
 	roll_back_between(WEB_AT(HOST("*.a.com")),
@@ -196,25 +241,30 @@ static void a_route_of_a_full_service_that_would_need_two_lists_is_closed(void *
 
 static const char *const random_paths[] = {"/", "/a", "/a/b"};
 
-/* Returns shop_web with up to three routes, which may conflict. The caller frees it. */
-static char *random_service(unsigned *seed)
+/* Appends the labels of a random route, each after a comma. */
+static void random_route_add(struct buf *labels, int number, unsigned *seed)
 {
 	static const char *const hosts[] = {"x.a.com", "y.a.com", "*.a.com", "x.a.com,y.a.com",
 					    "*.a.com,y.a.com"};
+	const int subnet = rand_r(seed) % 3;
+	const char *host = hosts[(size_t)rand_r(seed) % ARRAY_LEN(hosts)];
+
+	(void)buf_addf(labels, AND("r%d.host", "%s") AND("r%d.path", "%s"), number, host, number,
+		       random_paths[(size_t)rand_r(seed) % ARRAY_LEN(random_paths)]);
+	if (*host != '*' && rand_r(seed) % 3 == 0)
+		(void)buf_addf(labels, AND("r%d.redirect-from", "%c.a.com"), number,
+			       "xyz"[rand_r(seed) % 3]);
+	if (subnet)
+		(void)buf_addf(labels, AND("r%d.allow", "10.%d.0.0/16"), number, subnet);
+}
+
+/* Returns shop_web with up to three routes, which may conflict. The caller frees it. */
+static char *random_service(unsigned *seed)
+{
 	auto_buf labels = BUF_INIT(SIZE_MAX);
 
-	for (int i = rand_r(seed) % 3; i >= 0; i--) {
-		const int subnet = rand_r(seed) % 3;
-		const char *host = hosts[(size_t)rand_r(seed) % ARRAY_LEN(hosts)];
-
-		(void)buf_addf(&labels, AND("r%d.host", "%s") AND("r%d.path", "%s"), i, host, i,
-			       random_paths[(size_t)rand_r(seed) % ARRAY_LEN(random_paths)]);
-		if (*host != '*' && rand_r(seed) % 3 == 0)
-			(void)buf_addf(&labels, AND("r%d.redirect-from", "%c.a.com"), i,
-				       "xyz"[rand_r(seed) % 3]);
-		if (subnet)
-			(void)buf_addf(&labels, AND("r%d.allow", "10.%d.0.0/16"), i, subnet);
-	}
+	for (int i = rand_r(seed) % 3; i >= 0; i--)
+		random_route_add(&labels, i, seed);
 	return xasprintf(WEB_AT("%s"), buf_text(&labels) + 1);
 }
 
@@ -262,8 +312,12 @@ static bool result_is_right(const struct proxy_routes *older, const struct proxy
 	if (!selected(result, host, path) != !selected(older, host, path) ||
 	    redirects(result, host, path) != redirects(older, host, path))
 		return false;
-	if (!before || !after || redirects(result, host, path))
+	if (!before || !after)
 		return true;
+	/* A redirect may lead to a public site only if that is already in use. */
+	if (redirects(result, host, path))
+		return !*before || *after ||
+		       admitted(current, selected(result, host, path)->hosts.v[0], path);
 	if (*before)
 		return strcmp(after, before) == 0;
 	if (*admitted(older, host, path))
@@ -295,9 +349,24 @@ static bool deploy_routes(const char *text, struct proxy_routes *ret)
 	       proxy_routes_read(&service_of("shop_web")->spec.labels, ret, NULL) > 0;
 }
 
-static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
+/* `from` and `to` describe the two versions. */
+static void assert_result(const struct proxy_routes *older, const struct proxy_routes *current,
+			  const struct proxy_routes *result, const char *from, const char *to)
 {
 	static const char *const hosts[] = {"x.a.com", "y.a.com", "z.a.com"};
+
+	for (size_t i = 0; i < ARRAY_LEN(hosts) * ARRAY_LEN(random_paths); i++) {
+		const char *host = hosts[i % ARRAY_LEN(hosts)];
+		const char *path = random_paths[i / ARRAY_LEN(hosts)];
+
+		if (!result_is_right(older, current, result, host, path))
+			fail_msg("%s%s admits \"%s\" after the rollback from %s to %s", host, path,
+				 str_or_empty(admitted(result, host, path)), from, to);
+	}
+}
+
+static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
+{
 	unsigned seed = (unsigned)test_seed();
 
 	for (int round = 0; round < 800; round++) {
@@ -315,15 +384,7 @@ static void random_rollbacks_open_nothing_and_serve_the_same_paths(void **state)
 		assert_done(roll_back(ADMIN));
 		assert_true(proxy_routes_read(&service_of("shop_web")->spec.labels, &result, NULL) >
 			    0);
-		for (size_t i = 0; i < ARRAY_LEN(hosts) * ARRAY_LEN(random_paths); i++) {
-			const char *host = hosts[i % ARRAY_LEN(hosts)];
-			const char *path = random_paths[i / ARRAY_LEN(hosts)];
-
-			if (!result_is_right(&older, &current, &result, host, path))
-				fail_msg("%s%s admits \"%s\" after the rollback from %s to %s",
-					 host, path, str_or_empty(admitted(&result, host, path)),
-					 second, first);
-		}
+		assert_result(&older, &current, &result, second, first);
 	}
 }
 
@@ -354,6 +415,62 @@ static void stack_roll_back_to(uint64_t version)
 
 	assert_done(
 		ask_as("ci", (struct control_request){.op = CONTROL_STACK_ROLLBACK, .stack = &r}));
+}
+
+static void stack_routes_read(struct proxy_routes *ret)
+{
+	static const char *const names[] = {"shop_web", "shop_api"};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		auto_routes routes = {0};
+
+		assert_true(proxy_routes_read(&service_of(names[i])->spec.labels, &routes, NULL) >=
+			    0);
+		LIST_EACH (r, &routes) {
+			*LIST_ADD(ret) = *r;
+			*r = (struct proxy_route){0};
+		}
+	}
+}
+
+/* Deploys up to four random routes in two services, and returns their specs. The caller frees them.
+ */
+static char *random_stack_deploy(unsigned *seed, struct proxy_routes *ret)
+{
+	for (;;) {
+		const uint64_t before = store_version(store);
+		auto_buf web = BUF_INIT(SIZE_MAX);
+		auto_buf api = BUF_INIT(SIZE_MAX);
+		auto_free char *first = NULL, *second = NULL;
+
+		for (int i = rand_r(seed) % 4; i >= 0; i--)
+			random_route_add(rand_r(seed) % 2 ? &web : &api, i, seed);
+		first = xasprintf(WEB_AT("'v':'%u'%s"), *seed, buf_text(&web));
+		second = xasprintf(API_AT("'v':'%u'%s"), *seed, buf_text(&api));
+		if (stack_try(first, second, NULL) == 0 && store_version(store) != before) {
+			stack_routes_read(ret);
+			return xasprintf("%s %s", first, second);
+		}
+	}
+}
+
+static void random_rollbacks_of_a_stack_open_nothing_and_serve_the_same_paths(void **state)
+{
+	unsigned seed = (unsigned)test_seed();
+
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	for (int round = 0; round < 200; round++) {
+		auto_routes older = {0};
+		auto_routes current = {0};
+		auto_routes result = {0};
+		auto_free char *first = random_stack_deploy(&seed, &older);
+		const uint64_t version = store_stack(store, "shop")->current;
+		auto_free char *second = random_stack_deploy(&seed, &current);
+
+		stack_roll_back_to(version);
+		stack_routes_read(&result);
+		assert_result(&older, &current, &result, second, first);
+	}
 }
 
 static void the_rollback_of_a_stack_keeps_restrictions_across_services(void **state)
@@ -408,6 +525,44 @@ static void a_service_that_the_rollback_of_a_stack_leaves_keeps_its_path(void **
 	assert_label("shop_web", "restricted-1.path", NULL);
 }
 
+static void a_service_that_the_rollback_of_a_stack_leaves_closes_no_route(void **state)
+{
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_true(stack_changes(WEB_AT(HOST("a.com,b.com")), NULL, NULL));
+	assert_true(stack_changes(
+		WEB_AT(HOST("a.com,b.com") ADMIN_AT("b.com") ADMIN_FOR("10.2.0.0/16")), NULL,
+		NULL));
+	assert_done(deploy(ADMIN, API_AT("'" LABEL_STACK "':'shop'," HOST("a.com")
+						 AND("path", "/admin") OFFICE)));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_web", "admin.host", "b.com");
+	assert_label("shop_web", "admin.allow", "10.2.0.0/16");
+}
+
+static void a_restored_redirect_opens_no_other_service_of_the_stack(void **state)
+{
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_true(stack_changes(WEB_AT(HOST("www.a.com") AND("redirect-from", "a.com")),
+				  API_AT(HOST("www.a.com") AND("path", "/admin")), NULL));
+	assert_true(stack_changes(WEB_AT(HOST("a.com")),
+				  API_AT(HOST("a.com") AND("path", "/admin") OFFICE), NULL));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "allow", NULL);
+	assert_label("shop_api", "allow", "10.1.0.0/16");
+}
+
+static void the_public_host_of_a_pruned_service_stays_public(void **state)
+{
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_true(stack_changes(WEB_AT(HOST("*.a.com")), NULL, NULL));
+	assert_true(stack_changes(WEB_AT(HOST("*.a.com") OFFICE), API_AT(HOST("www.a.com")), NULL));
+	stack_roll_back_to(1);
+	assert_label("shop_web", "allow", "10.1.0.0/16");
+	assert_label("shop_web", "restricted-1.host", "www.a.com");
+	assert_label("shop_web", "restricted-1.allow", NULL);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -417,14 +572,21 @@ int main(void)
 		RIG_TEST(each_host_of_a_route_keeps_its_own_restrictions),
 		RIG_TEST(a_route_that_cannot_be_split_is_restricted_whole),
 		RIG_TEST(a_rollback_keeps_restrictions_across_redirects),
+		RIG_TEST(a_restored_redirect_opens_no_narrower_route),
+		RIG_TEST(a_host_that_another_service_redirects_keeps_its_restrictions),
+		RIG_TEST(nested_paths_keep_their_restrictions_whatever_their_names),
 		RIG_TEST(a_host_that_is_public_in_both_versions_stays_public),
 		RIG_TEST(a_route_that_would_need_two_passwords_is_closed),
 		RIG_TEST(a_route_of_a_full_service_that_would_need_two_lists_is_closed),
 		RIG_TEST(random_rollbacks_open_nothing_and_serve_the_same_paths),
 		RIG_TEST(automatic_rollbacks_and_those_of_clients_keep_restrictions),
+		RIG_TEST(random_rollbacks_of_a_stack_open_nothing_and_serve_the_same_paths),
 		RIG_TEST(the_rollback_of_a_stack_keeps_restrictions_across_services),
 		RIG_TEST(the_rollback_of_a_stack_keeps_the_restrictions_of_a_pruned_service),
 		RIG_TEST(a_service_that_the_rollback_of_a_stack_leaves_keeps_its_path),
+		RIG_TEST(a_service_that_the_rollback_of_a_stack_leaves_closes_no_route),
+		RIG_TEST(a_restored_redirect_opens_no_other_service_of_the_stack),
+		RIG_TEST(the_public_host_of_a_pruned_service_stays_public),
 	};
 
 	return RUN_TESTS(tests);

@@ -271,16 +271,11 @@ static void guarded_release(unsigned number, enum deployment_state verdict)
 	release(number, verdict);
 }
 
-static void a_rollback_on_failure_opens_no_path_of_an_unchanged_service(void **state)
-{
-	const char *const site = "'Labels':{'shoal.http.host':'a.com'}";
-	uint64_t template;
+#define SITE "'Labels':{'shoal.http.host':'a.com'}"
 
-	(void)add("web", site);
-	assert_done(apply(ADMIN));
-	pin("shop_web", BUILD_A);
-	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
-	template = service_of("shop_web")->template_version;
+/* Deploys `site` beside a service for its path /admin, which fails and is rolled back. */
+static void admin_fail_beside(const char *site)
+{
 	(void)add("web", site);
 	(void)add("admin", "'Labels':{'shoal.http.host':'a.com','shoal.http.path':'/admin',"
 			   "'shoal.http.allow':'10.1.0.0/16'}");
@@ -291,8 +286,39 @@ static void a_rollback_on_failure_opens_no_path_of_an_unchanged_service(void **s
 	assert_null(service_of("shop_admin"));
 	assert_true(label_is(&service_of("shop_web")->spec.labels, "shoal.http.restricted-1.allow",
 			     "10.1.0.0/16"));
+}
+
+static void a_rollback_on_failure_opens_no_path_of_an_unchanged_service(void **state)
+{
+	uint64_t template;
+
+	(void)add("web", SITE);
+	assert_done(apply(ADMIN));
+	pin("shop_web", BUILD_A);
+	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
+	template = service_of("shop_web")->template_version;
+	admin_fail_beside(SITE);
 	assert_int_equal(service_of("shop_web")->template_version, template);
 	assert_string_equal(template_of("shop_web")->images.all.v[0].id, BUILD_A);
+}
+
+static void a_service_that_only_gains_a_restricted_path_stays_paused(void **state)
+{
+	uint64_t run;
+
+	(void)add("web", SITE "," ENV("1"));
+	assert_done(apply(ADMIN));
+	conclude("shop_web", DEPLOYMENT_SUCCEEDED);
+	(void)add("web", SITE "," ENV("2"));
+	assert_done(apply(ADMIN));
+	conclude("shop_web", DEPLOYMENT_FAILED);
+	run = service_of("shop_web")->update.number;
+	admin_fail_beside(SITE "," ENV("2"));
+	assert_true(update_is_paused(service_of("shop_web")->update_status));
+	assert_int_equal(service_of("shop_web")->update.number, run);
+	assert_int_equal(service_of("shop_web")->deployment->state, DEPLOYMENT_FAILED);
+	assert_non_null(strstr(result->warnings.v[result->warnings.n - 1].message, "stays paused"));
+	assert_string_equal(service_of("shop_web")->previous_spec->task.container->env.v[0], "V=1");
 }
 
 static void a_rollback_on_failure_undoes_only_its_own_deployment_once(void **state)
@@ -375,6 +401,7 @@ int main(void)
 		STACK_TEST(a_rollback_runs_no_job_but_the_next_deployment_does),
 		STACK_TEST(a_failed_update_of_a_job_is_no_good_version_after_the_next),
 		STACK_TEST(a_rollback_on_failure_opens_no_path_of_an_unchanged_service),
+		STACK_TEST(a_service_that_only_gains_a_restricted_path_stays_paused),
 		STACK_TEST(a_rollback_on_failure_undoes_only_its_own_deployment_once),
 		STACK_TEST(a_rejected_digest_stays_out_until_the_tag_moves),
 		STACK_TEST(rejected_builds_are_forgotten_when_the_tag_moves),
