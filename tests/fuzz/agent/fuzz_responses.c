@@ -185,6 +185,7 @@ static void haproxy_try(struct fuzz_input in)
 	assert(p.line_len < sizeof p.line && !strchr(str_or_empty(p.alert), '\n'));
 	proxy_on_sample(&p, reply);
 	free(p.alert);
+	free(p.refusal);
 	free(p.backends.v);
 	proxy_config_free(p.config);
 }
