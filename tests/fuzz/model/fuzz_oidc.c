@@ -3,12 +3,15 @@
  *
  * The input's lines are a header, claims, a signature, and a document that serves for discovery and
  * as the key set. The first two are encoded here, so that mutations reach their JSON. The lines are
- * also checked as a rule: its name, issuer, audience, URL of the keys, and conditions. The
- * document's "callbacks" are a provider's callbacks and scopes, and its "claim" is a claim's name.
+ * also checked as a rule: its name, issuer, audience, URL of the keys, and conditions. Without an
+ * audience, it is a rule for people. The document's "callbacks" are a provider's callbacks and
+ * scopes, and its "claim" is a claim's name.
  *
  * Input: Identity tokens, and an issuer's documents and keys
  * Runs in: `shoald`, as root
- * Covers: model/oidc/ base/crypt/jose.c:jose_verify,*_import,member_*,curve_find
+ * Covers: model/oidc/claims.c model/oidc/client.c model/oidc/jwt.c model/oidc/person.c
+ * Covers: model/oidc/review.c model/oidc/rule.c
+ * Covers: base/crypt/jose.c:jose_verify,*_import,member_*,curve_find
  */
 #include <assert.h>
 #include <string.h>
@@ -160,11 +163,16 @@ static void rule_try(const uint8_t *data, size_t size)
 	rule.keys_url = strsep(&rest, "\n");
 	while (rest)
 		strs_add(&rule.claims, strsep(&rest, "\n"));
+	if (!str_is_set(rule.audience)) { /* a rule for people */
+		rule.client_id = (char *)"shoal";
+		rule.token.role = ACCESS_ADMIN;
+	}
 	if (oidc_rule_check(&rule, &e) == 0) {
 		auto_free char *url = oidc_discovery_url(rule.issuer);
 
 		assert(strncmp(url, "https://", strlen("https://")) == 0 && rule.claims.n > 0);
 		assert_printable(url);
+		review_try(&rule, NULL);
 	} else {
 		assert(e.msg[0]);
 	}
