@@ -23,6 +23,7 @@ REQUEST = r'printf "GET / HTTP/1.0\r\n\r\n"'
 CLIENTS = ["198.51.100.7", "10.0.9.200", "2001:db8:c::7"]
 HARDENING = "net.ipv4.conf.all.rp_filter = 1\nnet.ipv4.conf.default.rp_filter = 1\nnet.ipv4.conf.*.rp_filter = 1"
 KERNEL_DEFAULT_NEIGHBOURS = 1024
+FIREWALLD = "org.fedoraproject.FirewallD1"
 
 
 def on_both(site, function):
@@ -128,7 +129,8 @@ def test_tasks_use_split_dns(site):
 
 
 @pytest.mark.parametrize("command", [
-    "firewall-cmd --reload",
+    # This is the call of `firewall-cmd --reload`, whose timeout of 25 s is too short for an emulated machine.
+    f"busctl --timeout=10min call {FIREWALLD} /{FIREWALLD.replace('.', '/')} {FIREWALLD} reload",
     "systemctl restart systemd-networkd systemd-sysctl; udevadm trigger -s net -c add; udevadm settle",
 ], ids=["firewalld", "systemd"])
 def test_the_port_answers_after_the_host_reloads(site, command):
