@@ -67,6 +67,15 @@ def test_coverage_counts_only_the_declared_functions(main):
     assert re.findall(r"\d+: (.*)", output) == ["abort();", "return 1;"]
 
 
+@pytest.mark.parametrize("declared, status, text", [
+    ("more/", 0, "  0 % of "), ("more/other.c", 1, "covers more/other.c, but calls nothing in it")])
+def test_an_unlinked_file_fails_only_if_it_is_named(main, tmp_path, declared, status, text):
+    write(tmp_path / "tree/more/other.c", PARSER)
+    write(tmp_path / "tree/tests/fuzz/base/fuzz_word.c", FUZZER.replace(" */", f" * Covers: {declared}\n */"))
+    result, output = main()
+    assert result == status and text in output
+
+
 def test_a_failing_input_is_found_kept_and_replayed(main):
     status, output = main("--seconds", "600")
     kept = re.search(r"the input (\S+) fails\n$", output)[1]

@@ -183,9 +183,12 @@ class Campaign:
             # With ccache, an object can name the sources of another copy of the tree.
             name = path.relative_to(self.fuzzer.root)
             record = next((text for file, text in records if file.endswith(f"/{name}")), None)
-            if record is None:
-                raise Failure(f"the fuzzer declares that it covers {name}, but calls nothing in it")
             wanted = {line for _, first, count in functions for line in range(first, first + count)}
+            if record is None and str(name) in self.fuzzer.field("Covers"):
+                raise Failure(f"the fuzzer declares that it covers {name}, but calls nothing in it")
+            if record is None:  # The linker has left out a file of a declared directory.
+                result[name] = dict.fromkeys(sorted(wanted), False)
+                continue
             result[name] = {int(line): count != "0" for line, count in re.findall(r"^DA:(\d+),(\d+)", record, re.M)
                             if int(line) in wanted}
         return result
