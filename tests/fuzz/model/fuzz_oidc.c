@@ -169,10 +169,14 @@ static void rule_try(const uint8_t *data, size_t size)
 	}
 	if (oidc_rule_check(&rule, &e) == 0) {
 		auto_free char *url = oidc_discovery_url(rule.issuer);
+		CLEANUP(strs_done) struct strs warnings = {0};
 
 		assert(strncmp(url, "https://", strlen("https://")) == 0 && rule.claims.n > 0);
 		assert_printable(url);
-		review_try(&rule, NULL);
+		oidc_rule_review(&rule, &warnings);
+		STRS_EACH (warning, &warnings) /* They quote the claims, which need not be ASCII. */
+			for (const char *p = warning; *p; p++)
+				assert((unsigned char)*p >= ' ' && *p != 0x7f);
 	} else {
 		assert(e.msg[0]);
 	}
