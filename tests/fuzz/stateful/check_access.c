@@ -96,7 +96,25 @@ static bool only_changes_status(const struct task *old, const struct task *cur)
 	return cur->status.state >= old->status.state && table_equal(&task_table, &rest, old);
 }
 
-static bool node_may_change(const char *node, const void *old, const void *cur)
+/* The report of a task shows where its service keeps data. */
+static bool only_records_data(const struct store *s, const char *node, const struct service *old,
+			      const struct service *cur)
+{
+	struct service rest = *cur;
+	const struct task *t;
+	struct store_walk w;
+
+	rest.o = old->o;
+	rest.facts = old->facts;
+	rest.sticky = old->sticky;
+	for (store_walk_service_tasks(&w, s, old->o.id); (t = store_walk_next(&w));)
+		if (text_equal(t->node, node))
+			return table_equal(&service_table, &rest, old);
+	return false;
+}
+
+static bool node_may_change(const struct store *s, const char *node, const void *old,
+			    const void *cur)
 {
 	const struct object *o = old ? old : cur;
 
@@ -115,6 +133,8 @@ static bool node_may_change(const char *node, const void *old, const void *cur)
 	}
 	case KIND_REGISTRATION:
 		return text_equal(((const struct registration *)o)->node, node);
+	case KIND_SERVICE:
+		return old && cur && only_records_data(s, node, old, cur);
 	case KIND_TASK:
 		return old && text_equal(((const struct task *)o)->node, node) &&
 		       (cur ? only_changes_status(old, cur) : !task_is_wanted(old));
@@ -155,7 +175,7 @@ static void change_verify(const struct store *s, const struct control_request *r
 		strmap_set(&proposers, key, r->caller->address);
 	if (only_raises_level(old, change->object))
 		return;
-	if (op_is_from_node(r->op) && !node_may_change(r->id, old, change->object))
+	if (op_is_from_node(r->op) && !node_may_change(s, r->id, old, change->object))
 		script_fail("node %s changes %s %s", r->id, object_kind_name(change->kind),
 			    change->id);
 	if (!r->caller || !r->caller->token)
