@@ -36,8 +36,11 @@ static struct strmap tokens; /* their secrets, by name */
 
 static void refusal_check(const struct client *c)
 {
+	/* The switch to encryption stores its test of the tunnels, which can fail. */
+	bool test_failed = c->status == 409 && strstr(c->name, "/swarm/encryption");
+
 	/* A request that waits for its deployment reports a failed one as an error. */
-	if (c->wrote && c->status >= 400 && !strstr(c->name, "wait"))
+	if (c->wrote && c->status >= 400 && !test_failed && !strstr(c->name, "wait"))
 		script_fail("%s changed the store, but got status %d", c->name, c->status);
 }
 
