@@ -208,10 +208,14 @@ def part_uptime_soak(plan):
                 env={"SHOAL_SOAK_MINUTES": str(minutes)}, timeout=60 * minutes + 2 * TIMEOUT_S)
 
 
+def in_virtual_machines(plan, part, marks):
+    plan.pytest(part, "tests/vm", (plan.programs(),), f"{marks} and not exclusive", rank=RANK_VM, load=COMPUTES + WAITS)
+    plan.pytest(part, "tests/vm", (plan.programs(),), f"{marks} and exclusive", rank=RANK_LAST, load=EXCLUSIVE)
+
+
 def part_vm(plan):
     """cgroup v2, systemd and encryption, in virtual machines"""
-    plan.pytest("vm", "tests/vm", (plan.programs(),), "not systems and not encryption", rank=RANK_VM,
-                load=COMPUTES + WAITS)
+    in_virtual_machines(plan, "vm", "not systems and not encryption")
 
 
 def part_vm_encryption(plan):
@@ -222,7 +226,7 @@ def part_vm_encryption(plan):
 
 def part_vm_systems(plan):
     """the package and the tarball, installed on stock systems in virtual machines"""
-    plan.pytest("vm:systems", "tests/vm", (plan.programs(),), "systems", rank=RANK_VM, load=COMPUTES + WAITS)
+    in_virtual_machines(plan, "vm:systems", "systems")
 
 
 def part_meta(plan):

@@ -14,7 +14,7 @@ import vmpair
 import vmsite
 from vmcipher import MARK, DiskHost, is_plain
 
-pytestmark = pytest.mark.skipif(vmlib.missing() is not None, reason=vmlib.missing() or "")
+pytestmark = [pytest.mark.exclusive, pytest.mark.skipif(vmlib.missing() is not None, reason=vmlib.missing() or "")]
 SITE = "web.localhost"
 UPLOAD = 100 << 20  # bytes
 STACK = f"""

@@ -26,7 +26,7 @@ import vmservers
 import vmsite
 
 WHY_NOT = vmservers.missing()
-pytestmark = [pytest.mark.systems, pytest.mark.skipif(WHY_NOT is not None, reason=WHY_NOT or "")]
+pytestmark = [pytest.mark.systems, pytest.mark.exclusive, pytest.mark.skipif(WHY_NOT is not None, reason=WHY_NOT or "")]
 
 DAY_S = 86400
 WEB_PORT = 8080

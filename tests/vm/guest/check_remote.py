@@ -7,6 +7,7 @@ import contextlib
 import ctypes
 import http.client
 import http.server
+import io
 import json
 import os
 import socket
@@ -167,7 +168,7 @@ class Flow:
     """Posts a text every second over one connection, which is never opened again."""
 
     def __init__(self, s, host, text):
-        self.client = http.client.HTTPConnection(host)
+        self.client = http.client.HTTPConnection(host, blocksize=1 << 20)
         self.client.sock, self.client.auto_open = s, False
         self.text, self.lock, self.error, self.pause = text, threading.Lock(), None, 0
         self.stop = threading.Event()
@@ -175,7 +176,8 @@ class Flow:
     def post(self, times=1):
         with self.lock:
             begun, body = time.monotonic(), self.text.encode() * times
-            self.client.request("POST", "/", body)
+            # A file is sent in blocks, so the socket's timeout limits a stall and not the whole upload.
+            self.client.request("POST", "/", io.BytesIO(body), {"Content-Length": len(body)})
             response = self.client.getresponse()
             if (response.read(), response.status) != (body, 200):
                 raise OSError(f"status {response.status}")
