@@ -1,6 +1,7 @@
 """`shoal proxy pause` and `resume`: the maintenance page, and what it outlasts."""
 
 import base64
+import http.client
 import json
 import os
 import shutil
@@ -90,10 +91,15 @@ def test_no_request_reaches_the_task_after_the_command(site):
     def visit(node):
         while not stop.is_set():
             after = paused.is_set()
-            status = status_of(site, node, HOST)
-            failed.extend({status} - {200, 503})
+            try:
+                response = fetch(site, node, HOST, tls=False)
+            except (OSError, http.client.HTTPException) as error:
+                failed.append(error)
+                continue
+            if response.status != 200 and not (response.status == 503 and DEFAULT in response.text):
+                failed.append((response.status, response.text))
             if after and paused.is_set():
-                late.append(status)
+                late.append(response.status)
 
     for _ in range(3):
         visitors = [threading.Thread(target=visit, args=(node,)) for node in site.nodes]
@@ -113,7 +119,8 @@ def test_no_request_reaches_the_task_after_the_command(site):
         proxy(site, "resume", "web")
         assert {status for status, _ in pages(site)} == {200}
     assert set(late) == {503} and not failed
-    assert "status 503" not in site.log("w1")
+    # The state SC comes from wait_site(), if it asked before the task listened.
+    assert not [line for line in site.log("w1").splitlines() if "status 503" in line and "state SC" not in line]
 
 
 @pytest.mark.slow

@@ -195,6 +195,8 @@ def test_an_old_copy_of_the_only_manager_adds_no_manager_until_the_standby_is_re
     shoal(swarm, "node", "rm", "w2")
     swarm.nodes.remove("w2")
     wait_manager(swarm, "m1", "w3")
+    # A shell that has not yet set its trap ignores SIGTERM as PID 1, and would delay the cleanup.
+    slot.wait("the task writes again", lambda: slot.writes("w1") != writes)
 
 
 @pytest.mark.parametrize("swarm", [(1, 2)], indirect=True)
