@@ -49,7 +49,10 @@ def test_the_volumes_of_services_without_tasks_stay_until_the_services_are_remov
     service_create(swarm, "agent", "agent-{{.Node.Hostname}}", "--mode=global")
     service_create(swarm, "job", "job", "--mode=replicated-job", script="true")
     used = {"db-1", "db-2", "db-3", "cache", "agent-w1", "job"}
-    wait_for("the volumes", lambda: listed(swarm) == used, show=lambda: listed(swarm))
+    # A prune keeps the container of a task that was stopped before its start.
+    wait_for("all tasks have started", lambda: sorted(t["Status"]["State"] for t in swarm.get("m1", "/tasks")) ==
+             ["complete"] + ["running"] * 5, show=lambda: swarm.get("m1", "/tasks"))
+    assert listed(swarm) == used
     ok(swarm, "m1", "service", "scale", "--detach", "db=0")
     ok(swarm, "m1", "node", "update", "--availability=drain", "w1")
     wait_for("no container", lambda: prune(swarm) and not swarm.get("w1", "/containers/json?all=1"))
