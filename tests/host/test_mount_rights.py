@@ -51,6 +51,14 @@ def shown(daemon, *flags):
     return restrictions(daemon.docker("run", "--rm", "--net=none", *flags, IMAGE, "sh", "-c", SHOW))
 
 
+def shown_through_api(daemon, version, **host_config):
+    config = {"Image": IMAGE, "Cmd": ["sh", "-c", SHOW], "HostConfig": {"NetworkMode": "none", **host_config}}
+    created = json.loads(apilib.request(daemon, "POST", f"{version}/containers/create", config).data)["Id"]
+    output = daemon.docker("start", "--attach", created)
+    daemon.docker("rm", created)
+    return restrictions(output)
+
+
 def bound(path, options):
     return f'dst=/m,volume-opt=type=none,volume-opt=device={path},"volume-opt=o={options}"'
 
@@ -64,11 +72,7 @@ def test_a_container_keeps_the_restrictions_of_the_source(daemon, source, flags)
 
 @pytest.mark.docker_cli(26)
 def test_a_read_only_bind_covers_its_submounts_in_an_old_api_version(daemon, tree):
-    config = {"Image": IMAGE, "Cmd": ["sh", "-c", SHOW],
-              "HostConfig": {"NetworkMode": "none", "Binds": [f"{tree}:/m:ro"]}}
-    created = json.loads(apilib.request(daemon, "POST", "/v1.43/containers/create", config).data)["Id"]
-    assert restrictions(daemon.docker("start", "--attach", created)) == [{"ro"}, {"ro"}]
-    daemon.docker("rm", created)
+    assert shown_through_api(daemon, "/v1.43", Binds=[f"{tree}:/m:ro"]) == [{"ro"}, {"ro"}]
 
 
 def test_the_restrictions_of_a_volume_reach_all_its_users(daemon, tree, name):
@@ -76,7 +80,9 @@ def test_the_restrictions_of_a_volume_reach_all_its_users(daemon, tree, name):
                   "o=rbind," + ",".join(RESTRICTIONS), name)
     daemon.docker("create", "--name", name, "-v", f"{name}:/m:rw", IMAGE, "true")
     assert shown(daemon, "--volumes-from", f"{name}:rw") == [RESTRICTIONS] * 2
-    assert shown(daemon, "--mount", f"src={name},dst=/m,volume-subpath=part") == [RESTRICTIONS]
+    # The docker CLI 20.10 cannot ask for a subpath.
+    part = {"Type": "volume", "Source": name, "Target": "/m", "VolumeOptions": {"Subpath": "part"}}
+    assert shown_through_api(daemon, "", Mounts=[part]) == [RESTRICTIONS]
 
 
 @pytest.mark.parametrize("running", [False, True])

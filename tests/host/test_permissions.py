@@ -201,7 +201,8 @@ def test_a_stack_moves_from_an_admin_to_a_token(d, stack, tmp_path, program):
 
     def deploy(who, mark):
         (tmp_path / "stack.yml").write_text(STACK_FILE.format(image=IMAGE, mark=mark))
-        getattr(who, program)("stack", "deploy", "-d", "--resolve-image=never", "-c", tmp_path / "stack.yml", stack)
+        flags = ["-d"] if program == "shoal" else []  # docker does not wait, and 20.10 has no such flag.
+        getattr(who, program)("stack", "deploy", *flags, "--resolve-image=never", "-c", tmp_path / "stack.yml", stack)
         return d.local("GET", f"/services/{stack}_web").json
 
     def exec_create(task):

@@ -243,7 +243,7 @@ def test_other_options_of_a_volume_are_refused_until_it_is_removed(host, stack, 
     create()
     wait_for("the node's report", lambda: status("2m") == 400)
     assert stack.warnings(file("1m"), 201) == "" and stack.drift() == []
-    (tmp_path / "stack.yml").write_text(json.dumps(file("2m")))
+    (tmp_path / "stack.yml").write_text(json.dumps({"version": "3.9", **file("2m")}))
     by_docker = subprocess.run(["docker", "-H", f"unix://{host.sock}", "stack", "deploy", "--resolve-image=never", "-c",
                                 tmp_path / "stack.yml", stack.name], capture_output=True, text=True, check=False)
     for text in stack.plan(file("2m"), 1), stack.refusal(file("2m")), by_docker.stderr:
@@ -335,8 +335,7 @@ def test_the_placeholder_never_becomes_a_secret(host, stack, tmp_path):
     before = stack.caller.get(f"/secrets/{stack.name}_s")
     assert "A secret is withheld from password" in stack.shoal("stack", "export", "-o", tmp_path / "out")
     for name in stack.name, "copy":
-        done = host.daemon.run("stack", "deploy", "-d", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml",
-                               name)
+        done = host.daemon.run("stack", "deploy", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml", name)
         assert done.returncode and WITHHELD in done.stderr, done
     data = base64.b64encode(f"A={WITHHELD}\n".encode()).decode()
     assert stack.caller.ask("POST", "/secrets/create", {"Name": "other", "Data": data})[0] == 400
