@@ -18,7 +18,7 @@ from source import c_files
 
 # A commit that passed the linters, so that each of its files had a clean result. A host without the results would
 # otherwise need over an hour for the files that have changed since the latest release.
-LINTED = "e6918cbac"
+LINTED = "d013f2276"
 
 Choice = namedtuple("Choice", "files description")  # `files` is None for the whole tree
 NUMSTAT = re.compile(r"(\d+)\t(\d+)\t(?:\0[^\0]+\0)?([^\0]+)\0")  # added, removed, previous name if moved, name
