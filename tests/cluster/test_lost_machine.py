@@ -15,10 +15,14 @@ AWAY_S = 8  # of a daemon: shorter than three heartbeats, longer than a machine 
 
 
 def spread(swarm, via, name):
-    """A service with a task on each node."""
-    service = swarm.service(via, name, len(swarm.nodes))
+    """
+    A service with a task on each node. New tasks avoid a node that has just returned, until the leader learns of its
+    heartbeat, so the service starts with a limit of one task for each node.
+    """
+    service = swarm.service(via, name, len(swarm.nodes), Placement={"MaxReplicas": 1})
     tasks = swarm.wait_running(via, service, len(swarm.nodes))
     assert len({t["NodeID"] for t in tasks}) == len(swarm.nodes)
+    swarm.update(via, f"/services/{service}", lambda spec: spec["TaskTemplate"].pop("Placement"))
     return service
 
 
