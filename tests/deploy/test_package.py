@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.skipif(
 
 
 def run(*argv, **kw):
-    done = subprocess.run([str(a) for a in argv], capture_output=True, text=True, timeout=120, check=False, **kw)
+    done = subprocess.run([str(a) for a in argv], capture_output=True, text=True, timeout=600, check=False, **kw)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

@@ -136,6 +136,9 @@ class Scenario:
             if operation != "terminate" and "autoremove" not in self.name:  # these take effect after the response
                 seen["state-at-response"] = self.state()
             let_pass(3, "no event shows that a client will stay connected")
+            if "removing" in self.state():
+                wait_for("the removal", lambda: "destroy" in self.events(since))
+                let_pass(1, "dockerd reports some events after its response")
             seen["state"] = self.state()
             events = self.events(since)
             for name, pattern in SEQUENCES.items():

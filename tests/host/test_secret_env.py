@@ -1,6 +1,7 @@
 """Secrets as environment variables: processes get the value, and nothing that is stored or shown has it."""
 
 import contextlib
+import os
 import re
 import shutil
 import subprocess
@@ -30,7 +31,8 @@ def container_of(swarm, name, *filters):
 def files_with(swarm, value):
     """Searches the data root, the exec root and the daemon's log, except for the containers' secret tmpfs."""
     found = []
-    for path in swarm.root.rglob("*"):
+    # Health checks remove their directories meanwhile, which os.walk() tolerates and Path.rglob() does not.
+    for path in (Path(directory, name) for directory, _, names in os.walk(swarm.root) for name in names):
         with contextlib.suppress(FileNotFoundError):
             if not path.is_symlink() and path.is_file() and value.encode() in path.read_bytes():
                 found.append(path)
