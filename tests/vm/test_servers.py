@@ -264,7 +264,7 @@ def upgrade_servers(servers):
     a, b = servers.both
     refusals = []
     for server, command, retry in ((a, "apt-get install --yes /shoal/dist/*.deb", "dpkg --configure shoal"),
-                                   (b, *["shoal node upgrade --release /shoal/dist"] * 2)):
+                                   (b, *["shoal node upgrade --timeout 20m --release /shoal/dist"] * 2)):
         refusal = failure_of(a, command)
         refusals.append(SimpleNamespace(versions=versions(servers), ports=follow_remedies(server, refusal)))
         a.sh(retry)
